@@ -1582,14 +1582,11 @@ CREATE TABLE archive_copies (
   changed          INTEGER NOT NULL DEFAULT 0,  -- 1: a change of its files has ended its reading; 2: and a scrub was ordered;
                                                 -- 3: restored from the trash; 4: and a scrub was ordered
   whole_at         INTEGER,                     -- of a folder: every file was read at this time or later, whatever was added since
-  source_attributes TEXT   NOT NULL DEFAULT '', -- of a folder: the folder.AttributeSum that its last transfer has given it; '': not known
-  versions_corrupt_since INTEGER,               -- its report has corrupt old versions
   vacated_key      TEXT    NOT NULL DEFAULT '', -- the content of the job's folder when it was renamed or deleted, until that is read here again
   PRIMARY KEY (daemon_no, resource_id)
 ) STRICT, WITHOUT ROWID;
 
 CREATE INDEX archive_copies_rotten ON archive_copies (rotten_since) WHERE rotten_since IS NOT NULL;
-CREATE INDEX archive_copies_corrupt_versions ON archive_copies (versions_corrupt_since) WHERE versions_corrupt_since IS NOT NULL;
 CREATE INDEX archive_copies_outdated ON archive_copies (daemon_no, outdated) WHERE outdated > 0;
 
 -- How a copy stands to a folder, file by file. A row holds while both are listed in these states.
@@ -1613,6 +1610,7 @@ CREATE INDEX archive_comparisons_by_content ON archive_comparisons (content);
 CREATE INDEX archive_comparisons_by_copy ON archive_comparisons (copy_daemon_no, copy_resource_id);
 
 -- The paths that the copy of a folder has from a source. A row also says that the copy is adopted; the lowest rowid owns it.
+-- Left only for the migration of old versions into snapshots, which reads it when their disk first shows up.
 CREATE TABLE archive_mirrors (
   daemon_no        INTEGER NOT NULL REFERENCES daemons (daemon_no) ON DELETE CASCADE,
   path             TEXT    NOT NULL, -- root, directory and name
@@ -1625,6 +1623,7 @@ CREATE TABLE archive_mirrors (
 ) STRICT;
 
 -- Copies that several source folders have written to. Their versions never expire.
+-- Left only for the migration of old versions into snapshots, which reads it when their disk first shows up.
 CREATE TABLE archive_mixed_copies (
   daemon_no INTEGER NOT NULL REFERENCES daemons (daemon_no) ON DELETE CASCADE,
   path      TEXT    NOT NULL,
@@ -1645,6 +1644,7 @@ CREATE TABLE archive_evicted_files (
 CREATE INDEX archive_evicted_files_by_source ON archive_evicted_files (daemon_no, resource_id);
 
 -- The evicted files that an approved refresh replaces or removes at a copy. From its commit on, policies no longer expect them.
+-- Left only for the migration of old versions into snapshots, which reads it when their disk first shows up.
 CREATE TABLE archive_superseded_files (
   job_no INTEGER NOT NULL REFERENCES archive_jobs (job_no) ON DELETE CASCADE,
   part   INTEGER NOT NULL,
@@ -1656,6 +1656,7 @@ CREATE TABLE archive_superseded_files (
 CREATE INDEX archive_superseded_files_by_name ON archive_superseded_files (name);
 
 -- The copies whose history is from a backup, and that have not been compared with their source since the restore.
+-- Left only for the migration of old versions into snapshots, which reads it when their disk first shows up.
 CREATE TABLE archive_restored_mirrors (
   daemon_no        INTEGER NOT NULL REFERENCES daemons (daemon_no) ON DELETE CASCADE,
   path             TEXT    NOT NULL,
@@ -1666,6 +1667,7 @@ CREATE TABLE archive_restored_mirrors (
 ) STRICT, WITHOUT ROWID;
 
 -- Files that a source lacked after a restore. They count as evicted unless a user approves their removal.
+-- Left only for the migration of old versions into snapshots, which reads it when their disk first shows up.
 CREATE TABLE archive_held_removals (
   id           BLOB    PRIMARY KEY NOT NULL CHECK (length(id) = 16),
   daemon_no    INTEGER NOT NULL REFERENCES daemons (daemon_no) ON DELETE CASCADE,
@@ -1678,6 +1680,7 @@ CREATE TABLE archive_held_removals (
   decided_at   INTEGER
 ) STRICT;
 
+-- Left only for the migration of old versions into snapshots, which reads it when their disk first shows up.
 CREATE TABLE archive_held_removal_files (
   id    BLOB    NOT NULL REFERENCES archive_held_removals (id) ON DELETE CASCADE,
   part  INTEGER NOT NULL,
@@ -1688,6 +1691,7 @@ CREATE TABLE archive_held_removal_files (
 CREATE INDEX archive_held_removals_by_source ON archive_held_removals (daemon_no, resource_id);
 
 -- The files that a job turns into versions although they may be the last copy.
+-- Left only for the migration of old versions into snapshots, which reads it when their disk first shows up.
 CREATE TABLE archive_guarded_versions (
   job_no  INTEGER NOT NULL REFERENCES archive_jobs (job_no) ON DELETE CASCADE,
   evicted INTEGER NOT NULL CHECK (evicted IN (0, 1)), -- 0: the server cannot tell
@@ -1697,6 +1701,7 @@ CREATE TABLE archive_guarded_versions (
 ) STRICT;
 
 -- Files that only a copy had after a restore, and that no removal lists. They may have been evicted since the backup.
+-- Left only for the migration of old versions into snapshots, which reads it when their disk first shows up.
 CREATE TABLE archive_doubtful_files (
   part  INTEGER PRIMARY KEY,
   files BLOB    NOT NULL -- folder.Encode
@@ -1721,6 +1726,7 @@ CREATE INDEX archive_evicted_checks_by_job ON archive_evicted_checks (job_no);
 CREATE INDEX archive_evicted_checks_by_folder ON archive_evicted_checks (daemon_no, resource_id);
 
 -- Versions of a copy that may be the last copy of evicted files. They expire only if a user approves.
+-- Left only for the migration of old versions into snapshots, which reads it when their disk first shows up.
 CREATE TABLE archive_held_versions (
   id          BLOB    PRIMARY KEY NOT NULL CHECK (length(id) = 16),
   daemon_no   INTEGER NOT NULL REFERENCES daemons (daemon_no) ON DELETE CASCADE,
@@ -1749,15 +1755,6 @@ CREATE TABLE archive_absences (
 
 CREATE INDEX archive_absences_by_content ON archive_absences (content);
 CREATE INDEX archive_absences_alerts ON archive_absences (alert, daemon_no, since) WHERE alert <> '';
-
--- The version of a folder that a refresh found in the copy. Once the job has completed, `jobs restore` can bring it back.
-CREATE TABLE archive_replaced (
-  job_no  INTEGER PRIMARY KEY REFERENCES archive_jobs (job_no) ON DELETE CASCADE,
-  content TEXT NOT NULL, -- its key
-  summary BLOB NOT NULL  -- ResourceSummary
-) STRICT;
-
-CREATE INDEX archive_replaced_by_content ON archive_replaced (content);
 
 CREATE TABLE daemon_hardware (
   daemon_no INTEGER PRIMARY KEY REFERENCES daemons (daemon_no) ON DELETE CASCADE,
@@ -1854,7 +1851,7 @@ CREATE TABLE archive_policy_shortfalls (
   source_no INTEGER NOT NULL, -- these three: of the item that has failed or cannot start, or 0
   target_no INTEGER NOT NULL,
   job_no    INTEGER NOT NULL,
-  taken_since INTEGER, -- of its hold
+  is_backup INTEGER NOT NULL DEFAULT 0, -- its name is that of a backup
   PRIMARY KEY (batch_no, name)
 ) STRICT, WITHOUT ROWID;
 
@@ -1919,12 +1916,11 @@ CREATE TABLE archive_policy_content (
   dropped     INTEGER NOT NULL CHECK (dropped IN (0, 1)), -- and it is not merely being hashed
   fate        TEXT    NOT NULL DEFAULT '' CHECK (fate IN ('', 'deleted', 'suspect')), -- why the source has dropped it
   behind_at   INTEGER,          -- since when it has waited for a copy
-  successor   TEXT    NOT NULL DEFAULT '', -- the resource at the source that has its files now, and that no policy selected
-  searched    INTEGER NOT NULL DEFAULT 0 CHECK (searched IN (0, 1)), -- for a successor
   PRIMARY KEY (content, batch_no)
 ) STRICT, WITHOUT ROWID;
 
 -- Refreshes of policies that wait for approval.
+-- Left only for the migration of old versions into snapshots, which reads it when their disk first shows up.
 CREATE TABLE archive_held_refreshes (
   batch_no         INTEGER NOT NULL REFERENCES archive_policies (batch_no) ON DELETE CASCADE,
   resource_id      TEXT    NOT NULL, -- at the source
@@ -1940,6 +1936,7 @@ CREATE TABLE archive_held_refreshes (
 ) STRICT, WITHOUT ROWID;
 
 -- Loose files and small folders that are held together with others of their root.
+-- Left only for the migration of old versions into snapshots, which reads it when their disk first shows up.
 CREATE TABLE archive_held_changes (
   batch_no    INTEGER NOT NULL REFERENCES archive_policies (batch_no) ON DELETE CASCADE,
   resource_id TEXT    NOT NULL, -- at the source

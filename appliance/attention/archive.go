@@ -16,6 +16,7 @@ import (
 	"signalbox/appliance/archive/control/policy"
 	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/archive/control/route"
+	"signalbox/appliance/archive/daemon/backups"
 	"signalbox/appliance/condition"
 	"signalbox/appliance/notify"
 )
@@ -28,6 +29,7 @@ type Archive struct {
 	Copies    *copies.Service
 	Batches   *batch.Queue
 	Policies  *policy.Service
+	Backups   *backups.Service
 	Inventory *inventory.Inventory
 }
 
@@ -39,7 +41,6 @@ type archiveFacts struct {
 
 	// These are read by the first who needs them.
 	routes     []route.View
-	changed    []changedCopy
 	shortfalls map[int64]map[string]policy.Shortfall
 }
 

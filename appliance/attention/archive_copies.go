@@ -22,9 +22,6 @@ func copyKey(daemon uuid.UUID, what string) string { return "copy-" + daemon.Str
 const lostKeyPrefix = "content-"
 
 func (v survey) corruptCopies(ctx context.Context, f *archiveFacts) error {
-	if err := v.corruptVersions(ctx, f); err != nil {
-		return err
-	}
 	list, err := v.src.Archive.Copies.Rotten(ctx, v.limit())
 	for _, content := range list {
 		for _, x := range content.Copies {
@@ -55,9 +52,6 @@ func (v survey) corruptCopies(ctx context.Context, f *archiveFacts) error {
 
 // absences finds lost content and missing files. The list sums them up by daemon, because one accident can take thousands.
 func (v survey) absences(ctx context.Context, f *archiveFacts) error {
-	if err := v.changedCopies(ctx, f); err != nil {
-		return err
-	}
 	sums, err := v.src.Archive.Copies.Alerts(ctx)
 	if err != nil || len(sums) == 0 {
 		return err

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -38,29 +37,15 @@ func (v survey) policies(ctx context.Context, f *archiveFacts) error {
 		if err != nil {
 			return err
 		}
-		changed, err := v.allChangedCopies(ctx, f)
-		if err != nil {
-			return err
-		}
 		for _, x := range shortfalls {
 			switch {
 			case x.Verdict != policy.Unmet:
 			case x.Kind.IsHold():
 				c := f.heldRefresh(p, x)
-				c.causes = changesBehind(changed, p, x)
-				c.pending = len(c.causes) > 0 // another finder has those, and may run later; this one's advice must not come first
 				v.followRootOutages(p, &c)
 				v.addCase(condition.RefreshHeld, c)
-			case x.IsLostWithDisk(): // the end of the alert about the missing disk names it
-				c := f.unmetContent(p, x)
-				c.causes, c.catchAllDelay = nil, firstReport+copies.LossSettles
-				if c.follows, err = v.rootOutages(ctx, f.daemon(x.SourceNo)); err != nil {
-					return err
-				}
-				v.addCase(condition.PolicyUnmet, c)
 			case !x.Kind.HasOwnAlert():
 				c := f.unmetContent(p, x)
-				c.causes = append(c.causes, changesBehind(changed, p, x)...)
 				if len(c.causes) == 0 {
 					v.followRootOutages(p, &c)
 				}
@@ -110,20 +95,18 @@ func byKind(p *policy.Policy, kind policy.TroubleKind) func(*notify.Occurrence) 
 func (f *archiveFacts) unmetContent(p *policy.Policy, x policy.Shortfall) Concern {
 	c := Concern{Key: shortfallKey(p.ID, x.Name), ID: p.ID, Name: cmp.Or(x.Name, p.Name), Detail: x.Why, Since: x.Since}
 	c.series, c.sharesCause, c.reword = troubleKey(p.ID, x.Kind), true, byKind(p, x.Kind)
-	switch source, target := f.daemon(x.SourceNo), f.daemon(x.TargetNo); {
+	switch target := f.daemon(x.TargetNo); {
 	case x.Kind.IsNoSpace() && target.No != 0:
 		c.series += target.ID.String()
 		c.group, c.gist = "space "+target.ID.String(), "full"
 		c.headline = target.Name + " has no space, so " + c.Name + " is not copied there"
+		if x.IsBackup {
+			c.headline = target.Name + " has no space for the backup of " + c.Name
+		}
 		c.plural = target.Name + " has no space, so {n} items are not copied there: {names}"
-		if command := p.SmallReserveCommand(); command != "" {
+		if command := p.SmallReserveCommand(); command != "" && !x.IsBackup {
 			c.Detail += ". Make space there, or let the policy use what it keeps free: `" + command + "`"
 		}
-	case x.IsLostWithDisk() && source.No != 0:
-		c.group, c.gist = "disk "+source.machine(), source.ID.String()+x.Name
-		c.headline = source.Name + " lacks " + c.Name + ", and may have another disk"
-		c.plural = source.machine() + " lacks {n} items, and may have another disk: {names}"
-		c.Next = "signalbox policies restore " + human.ShellWord(p.Name)
 	default:
 		c.group = c.series
 		c.headline, c.plural = unmetTitles(p, x)
@@ -137,10 +120,12 @@ func (f *archiveFacts) unmetContent(p *policy.Policy, x policy.Shortfall) Concer
 
 func unmetTitles(p *policy.Policy, x policy.Shortfall) (one, several string) {
 	firstReason, _, _ := strings.Cut(x.Why, ";")
-	unmet, reason := "policy "+p.Name+" is blocked", cmp.Or(x.Kind.Suffix(), ": "+firstReason)
-	if b := p.Rule.Backup; b != nil {
-		unmet = "the backup of " + b.From.String() + " to " + b.To.String() + " has stopped"
+	if x.IsBackup {
+		reason := cmp.Or(x.Kind.Suffix(), ": "+firstReason)
+		one = "the backup of " + x.Name + " needs attention"
+		return notify.FittingTitle(one+": "+firstReason, one+reason, one), "{n} backups need attention: {names}"
 	}
+	unmet, reason := "policy "+p.Name+" is blocked", cmp.Or(x.Kind.Suffix(), ": "+firstReason)
 	one = unmet + reason
 	if x.Name != "" {
 		one = unmet + " for " + x.Name + reason
@@ -148,47 +133,16 @@ func unmetTitles(p *policy.Policy, x policy.Shortfall) (one, several string) {
 	return one, unmet + " for {n} items ({names})" + reason
 }
 
-// heldRefresh has in its first line what would happen to the files, since that may be ransomware. That takes a whole machine, and
-// every policy which keeps a folder holds it.
+// heldRefresh is one case for all policies that back a directory up, and one group for its machine, since that may have ransomware.
 func (f *archiveFacts) heldRefresh(p *policy.Policy, x policy.Shortfall) Concern {
 	source := f.daemonByID(p.Rule.Source)
 	c := Concern{Key: shortfallKey(p.ID, x.Name), ID: p.ID, Name: x.Name, Since: x.Since,
-		Detail: "Policy " + p.Name + " has held the refresh: " + x.Why + ". Check the source and the copy before you approve it. " +
-			"If the source is damaged, restore it with --delete and with --as-of a time before the damage, " +
-			"since added files such as encrypted ones are backed up in spite of the hold."}
-	if !x.TakenSince.IsZero() {
-		c.Detail += " To undo the changes that the copy has taken as well, run `" + restoreBefore(p, x) + "`."
-	}
-	for _, other := range f.policies {
-		if other != p && other.Enabled && other.Rule.Refresh && other.Rule.Source == p.Rule.Source {
-			c.Detail += " Policy " + other.Name + " copies from there too, and may need its own approval."
-		}
-	}
+		Detail: "Check the files, since ransomware would look the same: " + x.Why + "."}
 	c.group, c.sharesCause, c.gist = source.machine(), true, source.ID.String()+x.Name
-	c.headline, c.plural = heldTitles(x, source)
+	const change = " many files were replaced or removed, so check them before you approve"
+	c.headline = notify.FittingTitle("the backup of "+x.Name+" is on hold:"+change, "a backup from "+source.machine()+" is on hold:"+change)
+	c.plural = "{n} backups from " + source.machine() + " are on hold:" + change
 	return c
-}
-
-// heldTitles say less where a long name or reason would be cut off. The text below them has all of it.
-func heldTitles(x policy.Shortfall, source *daemonFacts) (one, several string) {
-	const inShort = "the files may be damaged or encrypted, so check them before you approve"
-	held := "the backup of " + x.Name + " from " + source.Name + " is on hold: "
-	one = notify.FittingTitle(held+x.Why, held+inShort, "a backup from "+source.machine()+" is on hold: "+inShort)
-	held = "the backups of {n} items from " + source.machine() + " are on hold"
-	return one, notify.FittingTitle(held+"; "+x.Name+": "+x.Why, held+": "+inShort)
-}
-
-// restoreBefore is the command that brings a held folder back as it was before all changes that may belong to its hold.
-func restoreBefore(p *policy.Policy, x policy.Shortfall) string {
-	return restoreCommand(p, x.Name) + " --as-of " + policy.AsOf(x.TakenSince) + " --delete"
-}
-
-// restoreCommand gives the whole path where it is known, since two directories may have a folder of that name.
-func restoreCommand(p *policy.Policy, name string) string {
-	if b := p.Rule.Backup; b != nil {
-		name = path.Join(b.From.String(), name)
-	}
-	return "signalbox versions restore " + human.ShellWord(name)
 }
 
 func (v survey) policiesToReview(_ context.Context, f *archiveFacts) error {
@@ -229,18 +183,18 @@ func (v survey) isCatchingUp(d *daemonFacts) bool {
 func staleKey(p *policy.Policy) string { return "stale-" + p.ID.String() }
 
 func (v survey) staleBackups(ctx context.Context, f *archiveFacts) error {
-	listed, err := v.src.Archive.Policies.LastListed(ctx)
+	lastChecked, err := v.src.Archive.Policies.LastChecked(ctx)
 	if err != nil {
 		return err
 	}
 	for _, p := range f.policies {
 		source := f.daemonByID(p.Rule.Source)
-		checked := cmp.Or(listed[source.No], p.CreatedAt)
+		checked := cmp.Or(lastChecked[p.No], p.CreatedAt)
 		age := v.src.Clock.Now().Sub(checked)
 		if !p.Enabled || source.No == 0 || age < p.Rule.MaxUnchecked() {
 			continue
 		}
-		c := Concern{Key: staleKey(p), ID: p.ID, Name: p.Name, Since: checked, Detail: source.Name + " does not list its content, so its changes are not copied"}
+		c := Concern{Key: staleKey(p), ID: p.ID, Name: p.Name, Since: checked, Detail: source.Name + " has not read its content, so its changes are not copied"}
 		if !source.Online {
 			c.Detail = source.Name + " is offline, so its changes are not copied"
 		}
@@ -259,47 +213,6 @@ func (v survey) staleBackups(ctx context.Context, f *archiveFacts) error {
 		v.add(condition.BackupStale, c)
 	}
 	return nil
-}
-
-func deletionKey(daemon uuid.UUID, resource string) string {
-	return "deleted-" + daemon.String() + "-" + resource
-}
-
-// deletedFolders are advice, because their owner has most likely meant it.
-func (v survey) deletedFolders(ctx context.Context, f *archiveFacts) error {
-	list, err := v.src.Archive.Policies.DeletedFolders(ctx)
-	slices.SortFunc(list, func(a, b policy.DeletedFolder) int { return cmp.Compare(a.Name(), b.Name()) })
-	things := "folders"
-	if slices.ContainsFunc(list, func(x policy.DeletedFolder) bool { return x.Was.GetFileCount() == 1 }) {
-		things = "files or folders"
-	}
-	for _, x := range list {
-		source := f.daemon(x.DaemonNo)
-		if f.movedTo(source, x.IntactAt).No != 0 {
-			continue
-		}
-		// A move is recognized only within a daemon, or if the folder arrives unchanged at the top of another backed-up directory.
-		what := "deleted at " + source.Name + ", or moved away"
-		if x.Emptied {
-			what = "emptied at " + source.Name
-		}
-		c := Concern{Key: deletionKey(source.ID, x.ResourceID()), ID: source.ID, Name: x.Name(), Since: x.At,
-			Detail: "Policy " + x.Policy.Name + " keeps its copies. If you meant to do this, there is nothing to do.",
-			Next:   restoreCommand(x.Policy, x.Name())}
-		c.group, c.pending = source.ID.String(), x.Undecided || x.IsOneOfFew
-		c.causes = []notify.CaseID{{Condition: condition.PolicyUnmet.Name, Key: shortfallKey(x.Policy.ID, "")}} // such as a path that is gone
-		c.headline = x.Name() + " (" + human.Count(x.Was.GetFileCount(), "file") + ") was " + what + "; its backup is kept"
-		c.plural = "{n} " + things + " were deleted or emptied at " + source.Name + ", or moved away; their backups are kept: {names}"
-		v.add(condition.FolderDeleted, c)
-	}
-	return err
-}
-
-// movedTo finds another backed-up directory of the same machine among the daemons that have a folder. It is zero if there is none.
-func (f *archiveFacts) movedTo(from *daemonFacts, holders []int64) *daemonFacts {
-	return firstOrZero(f.daemons, func(d *daemonFacts) bool {
-		return d != from && d.machine() == from.machine() && slices.Contains(holders, d.No) && len(f.onlySourceOf(d)) > 0
-	})
 }
 
 func (v survey) unkeptCopies(ctx context.Context) error {

@@ -1,9 +1,7 @@
 package attention
 
 import (
-	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -33,7 +31,6 @@ var archiveEnders = map[*condition.Condition]ender{
 	condition.CopyCorrupt:    ofDaemon(archiveEnd.rot),
 	condition.CopyIncomplete: ofDaemon(archiveEnd.incompleteCopy),
 	condition.ContentLost:    inArchive(archiveEnd.lostContent),
-	condition.FolderDeleted:  ofDaemon(archiveEnd.deletion),
 
 	condition.LastCopy:       inArchive(archiveEnd.purge),
 	condition.PurgeWaits:     inArchive(archiveEnd.purge),
@@ -132,17 +129,11 @@ func (e archiveEnd) rot(ctx context.Context, d *daemonFacts) (notify.Ending, err
 	if !isCase {
 		return expired, nil
 	}
-	if resource, ofVersions := strings.CutPrefix(resource, versionsKeyPrefix); ofVersions {
-		return e.versionRot(ctx, d, resource)
-	}
 	name, sequel, err := e.v.src.Archive.Copies.AfterRot(ctx, d.No, resource)
 	return sequelEnding(sequel, "the copy of "+name+" at "+d.Name+" has no corrupt files any more", "They were repaired or accepted."), err
 }
 
 func (e archiveEnd) incompleteCopy(ctx context.Context, d *daemonFacts) (notify.Ending, error) {
-	if isChangedCopy(e.Key) {
-		return e.changedCopy(ctx)
-	}
 	content, isCase := strings.CutPrefix(e.Key, copyKey(d.ID, ""))
 	if !isCase {
 		return expired, nil
@@ -158,20 +149,6 @@ func (e archiveEnd) lostContent(ctx context.Context) (notify.Ending, error) {
 	}
 	name, sequel, err := e.v.src.Archive.Copies.AfterLoss(ctx, content, 0)
 	return sequelEnding(sequel, name+" is no longer lost", "A daemon lists a complete copy again."), err
-}
-
-func (e archiveEnd) deletion(ctx context.Context, d *daemonFacts) (notify.Ending, error) {
-	name, state, holders, err := e.v.src.Archive.Copies.AfterDeletion(ctx, d.No, strings.TrimPrefix(e.Key, deletionKey(d.ID, "")))
-	if to := e.facts.movedTo(d, holders); to.No != 0 && state != copies.Restored {
-		return removed(name+" was moved to "+to.Name, ""), err
-	}
-	switch state {
-	case copies.Restored:
-		return recovered(name+" is back at "+d.Name, ""), err
-	case copies.Refilled:
-		return removed(name+" has files again at "+d.Name+", but not the same as before", ""), err
-	}
-	return expired, err
 }
 
 // jobEnding is zero for a job that is still open.
@@ -264,18 +241,10 @@ func (e archiveEnd) shortfall(ctx context.Context, p *policy.Policy) (notify.End
 		return unkeptEnding(p, name), err
 	case x.Verdict != policy.Met:
 		return notKnownYet, err
-	case !x.TakenSince.IsZero(): // a restore of the latest copy ends the hold too, and leaves those changes in place
-		return removed("the hold of "+name+" has ended, but it may still have earlier damage: check its files",
-			"Before the hold, the copy took changes that Signalbox cannot judge, and so may those of other folders. "+
-				"Unless you meant them or have undone them, run `"+restoreBefore(p, x)+"`."), err
-	case x.HasLeftSource() && p.Rule.Backup != nil:
-		return removed(name+" is no longer in "+p.Rule.Backup.From.String()+"; its backup is kept",
-			"If you did not mean to delete it, run `"+restoreCommand(p, name)+"`."), err
-	case p.Rule.Backup != nil && isOnHold(p):
-		return removed("a change in "+p.Rule.Backup.From.String()+" is still on hold, although "+cmp.Or(name, "the rest")+" is backed up again",
-			"Check the directory before you approve that change: `signalbox policies show "+p.Name+"`."), err
-	case p.Rule.Backup != nil:
-		return recovered(cmp.Or(name, p.Rule.Backup.From.String())+" is backed up to "+p.Rule.Backup.To.String()+" again", ""), err
+	case x.Kind.IsHold():
+		return recovered("the backup of "+name+" is no longer on hold", "The change was approved or undone."), err
+	case x.IsBackup:
+		return recovered("the backup of "+name+" is safe again", ""), err
 	case name == "":
 		return recovered("policy "+p.Name+" is no longer blocked", ""), err
 	}
@@ -285,17 +254,10 @@ func (e archiveEnd) shortfall(ctx context.Context, p *policy.Policy) (notify.End
 // unkeptEnding is for content that has left the policy, and so has taken its problem with it.
 func unkeptEnding(p *policy.Policy, name string) notify.Ending {
 	const why = "It was renamed, removed or excluded. " + noAllClear
-	switch {
-	case name == "": // a problem of the whole policy
+	if name == "" { // a problem of the whole policy
 		return removed("", "Policy "+p.Name+" no longer reports it. "+noAllClear)
-	case p.Rule.Backup != nil:
-		return removed(name+" is no longer backed up from "+p.Rule.Backup.From.String(), why)
 	}
 	return removed("policy "+p.Name+" no longer copies "+name, why)
-}
-
-func isOnHold(p *policy.Policy) bool {
-	return slices.ContainsFunc(slices.Collect(maps.Keys(p.OpenTroubles())), policy.TroubleKind.IsHold)
 }
 
 // trouble ends the entry for one kind of reason.

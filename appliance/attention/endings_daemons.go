@@ -5,10 +5,8 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"time"
 
 	"signalbox/appliance/archive"
-	"signalbox/appliance/archive/control/policy"
 	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/archive/control/route"
 	"signalbox/appliance/condition"
@@ -36,61 +34,44 @@ func (e archiveEnd) away(ctx context.Context, d *daemonFacts) (notify.Ending, er
 	return e.diskBack(ctx, d, "", "backup disk "+d.Name, "backup disk "+d.Name)
 }
 
-// diskBack waits for a listing, since another disk may have been accepted in the place of the missing one. A daemon lists
-// and copies nothing until all of its roots are back.
+// diskBack waits for a listing and for the backups to run, since another disk may have been accepted in the place of the missing one.
+// A daemon lists and copies nothing until all of its roots are back.
 func (e archiveEnd) diskBack(ctx context.Context, d *daemonFacts, root, disk, place string) (notify.Ending, error) {
 	gone, known, err := e.v.src.Archive.Copies.GoneSince(ctx, d.No, root, e.Since)
-	switch {
-	case !known:
+	if err != nil || !known {
 		return notKnownYet, err
-	case gone > 0:
-		advice, adviceErr := e.restoreAdvice(ctx, d)
-		ending := removed(place+" can be used again, but "+human.Plural(gone, "item that it had is", "items that it had are")+" gone",
-			"It may be another disk, or an emptied one."+advice)
-		ending.IsBack = true
-		return ending, cmp.Or(err, adviceErr)
 	}
-	return recovered(disk+" is back", ""), err
+	ending := recovered(disk+" is back", "")
+	if gone > 0 {
+		ending = removed(place+" can be used again, but "+human.Plural(gone, "item that it had is", "items that it had are")+" gone",
+			"It may be another disk, or an emptied one."+e.restoreAdvice(d))
+		ending.IsBack = true
+	}
+	all, err := e.v.src.Archive.Backups.Statuses(ctx)
+	for _, b := range all {
+		isRead := b.From.No == d.No && cmp.Or(root, b.SourceRoot) == b.SourceRoot
+		isWritten := b.To.No == d.No && cmp.Or(root, b.TargetRoot) == b.TargetRoot
+		switch {
+		case !isRead && !isWritten:
+		case b.Running:
+			return notKnownYet, err
+		case len(b.Troubles) > 0:
+			ending = removed(place+" can be used again, but the backup of "+b.Source()+" needs attention", b.Troubles[0].Reason)
+			ending.IsBack = true
+		}
+	}
+	return ending, err
 }
 
-func (e archiveEnd) restoreAdvice(ctx context.Context, d *daemonFacts) (text string, err error) {
+func (e archiveEnd) restoreAdvice(d *daemonFacts) (text string) {
 	for _, p := range e.facts.policiesOf(d) {
-		switch {
-		case p.Rule.Source == d.ID && isOnHold(p): // `policies restore` would replace no file
-			since, err := e.damagedSince(ctx, p)
-			if err != nil {
-				return "", err
-			}
-			whole := policy.Shortfall{Name: wholeSource(p, d), TakenSince: since}
-			text += " If its files are damaged, `" + restoreBefore(p, whole) + "` puts the backup in their place."
-		case p.Rule.Source == d.ID && p.Unmet > 0:
+		if p.Rule.Source == d.ID {
 			text += " `" + p.RestoreCommand() + "` copies back what that policy keeps."
-		case p.Rule.Source != d.ID:
+		} else {
 			text += " `signalbox policies retry " + p.Name + "` copies it there again at once."
 		}
 	}
-	return text, nil
-}
-
-// damagedSince is the earliest time at which a held policy may have copied damage. Its last backup will not do, because new files
-// such as a ransom note are copied in spite of a hold.
-func (e archiveEnd) damagedSince(ctx context.Context, p *policy.Policy) (time.Time, error) {
-	since := e.Since
-	shortfalls, err := e.v.shortfalls(ctx, e.facts, p)
-	for _, x := range shortfalls {
-		if x.Verdict == policy.Unmet && !x.TakenSince.IsZero() && x.TakenSince.Before(since) {
-			since = x.TakenSince
-		}
-	}
-	return since, err
-}
-
-// wholeSource is the path, as restoreCommand takes it, of all that a policy keeps.
-func wholeSource(p *policy.Policy, source *daemonFacts) string {
-	if p.Rule.Backup != nil {
-		return ""
-	}
-	return source.Name + ":"
+	return text
 }
 
 func (archiveEnd) version(_ context.Context, d *daemonFacts) (notify.Ending, error) {

@@ -71,7 +71,6 @@ var finders = []finder{
 	{rows: rows(condition.PolicyInterrupted, condition.PolicyIgnoresIcon), ask: withArchive(survey.policiesToReview)},
 	{rows: rows(condition.PolicyBehind), ask: withArchive(survey.backlogs)},
 	{rows: rows(condition.BackupStale), ask: withArchive(survey.staleBackups)},
-	{rows: rows(condition.FolderDeleted), ask: withArchive(survey.deletedFolders)},
 	{rows: rows(condition.PolicyMissing), ask: survey.unkeptCopies},
 	{rows: rows(condition.DaemonOffline, condition.AwayTooLong, condition.DaemonPaused, condition.DaemonVersion), ask: withArchive(survey.daemons)},
 	{rows: rows(condition.TorrentClient, condition.ContentRoot), ask: withArchive(survey.storage)},

@@ -22,12 +22,6 @@ var (
 		Remedy: "signalbox copies --missing",
 		Cause:  "a copy is gone or [lacks files](../archive-copies.md#handle-lost-content); one entry per daemon",
 	})
-	FolderDeleted = declare(Condition{
-		Name: "folder_deleted", Level: Advice, Scope: Archive, Of: "daemon", CatchAllsOnly: true,
-		Title:  "a file or folder was deleted or emptied at archive daemon {id}, or moved away; its backup is kept",
-		Remedy: "signalbox versions restore FOLDER",
-		Cause:  "a folder that a policy keeps was [deleted or emptied](../archive-folders.md#what-happens-to-the-copy) in the last 24 hours",
-	})
 	LastCopy = declare(Condition{
 		Name: "last_copy", Level: AtRisk, Scope: Archive, Of: "job", Timing: WithCause,
 		Title:  "an archived copy is missing or changed; the trash may hold the last one",
@@ -112,9 +106,9 @@ var (
 	})
 	RefreshHeld = declare(Condition{
 		Name: "refresh_held", Level: Held, Scope: Archive, Of: "policy", Timing: WithCause, Reminds: true,
-		Title:  "archive policy {id} has held a refresh: check the source before you approve it",
+		Title:  "archive policy {id} has held a large change: check the source before you approve it",
 		Remedy: "signalbox policies show {id}",
-		Cause:  "a policy has [held a refresh](../archive-policies.md#approve-a-held-refresh)",
+		Cause:  "a backup has [held a large change](../archive-policies.md#approve-a-held-refresh)",
 	})
 )
 

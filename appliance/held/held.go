@@ -32,7 +32,6 @@ const (
 	RuleRun      Kind = "rule_run"
 	Eviction     Kind = "eviction"
 	Purge        Kind = "purge"
-	Removal      Kind = "removal"
 )
 
 // Item is one piece of held work.

@@ -319,7 +319,11 @@ func (p *archiveControl) onRegister(tx *store.Tx, link archive.Link, cursors []*
 		return nil, err
 	}
 	if found.Daemon || found.NewEpoch {
-		if err := p.inventory.Reread(tx, link.Daemon); err != nil {
+		onlyBackups, err := copies.ServesOnlyBackups(tx, link.Daemon.No)
+		if err != nil {
+			return nil, err
+		}
+		if err := p.inventory.Reread(tx, link.Daemon, !onlyBackups); err != nil {
 			return nil, err
 		}
 	}
@@ -328,7 +332,13 @@ func (p *archiveControl) onRegister(tx *store.Tx, link archive.Link, cursors []*
 
 // diskBack has the daemon listed again, and its queued work started.
 func (p *archiveControl) diskBack(tx *store.Tx, d archive.DaemonRef) error {
-	for _, scope := range []pb.InventoryScope{pb.InventoryScope_INVENTORY_SCOPE_RESOURCES, pb.InventoryScope_INVENTORY_SCOPE_STORAGE} {
+	scopes := []pb.InventoryScope{pb.InventoryScope_INVENTORY_SCOPE_RESOURCES, pb.InventoryScope_INVENTORY_SCOPE_STORAGE}
+	if onlyBackups, err := copies.ServesOnlyBackups(tx, d.No); err != nil {
+		return err
+	} else if onlyBackups {
+		scopes = scopes[1:]
+	}
+	for _, scope := range scopes {
 		_, err := p.inventory.Ask(tx, d, &pb.InventoryQuery{Scope: scope}, pb.InventoryPurpose_INVENTORY_PURPOSE_RECONCILIATION)
 		if err != nil && !errors.Is(err, inventory.ErrBusy) {
 			return err

@@ -30,6 +30,7 @@ func (p *archiveControl) buildCopies(log zerolog.Logger) {
 		Settings:  p.scrubSettings(),
 		Inventory: p.inventory,
 		Commands:  p.commands,
+		Backups:   func() copies.Backups { return p.backups },
 		ListEvery: c.InventoryInterval.Std(),
 		Fence:     p.daemons.Fence,
 		Clock:     p.clock,

@@ -44,8 +44,8 @@ func (p *archiveControl) buildQueue() {
 		Routes:    p.routes,
 		Copies:    p.copies,
 		Backups:   p.backups,
-		NotifyHeld: func(tx *store.Tx, held *policy.Policy, folder string) error {
-			return p.notify.Began(tx, labelled(condition.RefreshHeld, held.ID, held.Name+" ("+folder+")"))
+		NotifyHeld: func(tx *store.Tx, held *policy.Policy, source string) error {
+			return p.notify.Began(tx, labelled(condition.RefreshHeld, held.ID, held.Name+" ("+source+")"))
 		},
 		Trouble: func(err error) { p.metrics.Trouble("policies", err) },
 	})

@@ -43,7 +43,7 @@ func buildConditions(_ context.Context, b *base, s *services) (plane, error) {
 	}
 	if b.cfg.Archive.Enabled {
 		src.Archive = &attention.Archive{Daemons: s.archive.daemons, Routes: s.archive.routes, Jobs: s.archive.jobs, Copies: s.archive.copies,
-			Batches: s.archive.batches, Policies: s.archive.policies, Inventory: s.archive.inventory}
+			Batches: s.archive.batches, Policies: s.archive.policies, Backups: s.archive.backups, Inventory: s.archive.inventory}
 	}
 	s.attention = attention.New(src)
 	s.watcher = attention.NewWatcher(s.attention, func(err error) {

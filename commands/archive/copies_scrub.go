@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
@@ -115,8 +116,16 @@ func scrubAll(ctx context.Context, o *cli.Options, c *cli.Client, body shape.Scr
 	if err := c.Get(ctx, "/daemons", nil, &daemons); err != nil {
 		return err
 	}
+	folders, err := listFolders(ctx, c, false)
+	if err != nil {
+		return err
+	}
+	ofFolders := map[string]bool{} // their backups need no list
+	for _, f := range cli.Values(folders) {
+		ofFolders[archive.Directory(f.From).DaemonName()], ofFolders[archive.Directory(f.To).DaemonName()] = true, true
+	}
 	for _, d := range daemons {
-		if d.State != "online" || body.Daemon != "" && string(body.Daemon) != d.ID {
+		if d.State != "online" || ofFolders[d.Name] || body.Daemon != "" && string(body.Daemon) != d.ID {
 			continue
 		}
 		if _, err := askInventory(ctx, o, c, shape.Named{ID: d.ID, Name: d.Name}, shape.InventoryRequest{Scope: "resources"}, time.Minute); err != nil {
@@ -137,7 +146,7 @@ func scrubAll(ctx context.Context, o *cli.Options, c *cli.Client, body shape.Scr
 		}
 		rows = append(rows, []string{d.Name, cli.Itoa(d.Copies), sizeText(d.Bytes), note})
 	}
-	err := o.Print(cli.Doc("scrub", order), func() error {
+	err = o.Print(cli.Doc("scrub", order), func() error {
 		defer o.Out.Say("`signalbox status` reports corruption, and `signalbox copies show CONTENT` shows a scrub's progress")
 		return o.Out.Table([]string{"DAEMON", "COPIES", "TO READ", "LEFT OUT"}, rows)
 	})

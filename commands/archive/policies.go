@@ -134,7 +134,9 @@ func policyVerb(o *cli.Options, verb, short, question string) *cobra.Command {
 func nameLostContent(ctx context.Context, o *cli.Options, c *cli.Client, id string) error {
 	plan, _, err := cli.List[shape.PolicyDecision](ctx, c, policyPath(id, "plan"), bind.Values(shape.PolicyPlanQuery{}), math.MaxInt)
 	for _, d := range cli.Values(plan) {
-		if d.Lost {
+		if d.Lost && d.Content == "" {
+			o.Out.Say("this ends the alert about %s: %s", cli.OneLine(d.Name), cli.OneLine(d.Why))
+		} else if d.Lost {
 			o.Out.Say("the policy stops tracking %q; the server still checks any evicted files that are left", d.Name)
 		}
 	}
@@ -218,7 +220,7 @@ func newPoliciesShowCommand(opts *cli.Options) *cobra.Command {
 		})
 	cmd.Flags().Var(&cli.OneOf{Into: &verdict, Words: shape.VerdictLabels(shape.PolicyVerdicts())},
 		"verdict", "only blocked, due, waiting or done")
-	cmd.Flags().BoolVar(&rescan, "rescan", false, "rescan the daemons' content first")
+	cmd.Flags().BoolVar(&rescan, "rescan", false, "rescan the daemons' content and run the backups first")
 	f.AddLimit(cmd)
 	f.AddCursor(cmd, "continue from this cursor of an earlier list")
 	return cmd
@@ -265,8 +267,6 @@ func showPolicyPlan(o *cli.Options, v *shape.PolicyPlan) error {
 		step, why := "-", d.Why
 		switch s := d.Step; {
 		case s == nil:
-		case s.RenameTo != "":
-			step = "rename at " + s.Target.Name
 		case s.Operation == "adopt" || s.Operation == "evict":
 			step = s.Operation + " at " + s.Source.Name
 		default:
@@ -282,11 +282,6 @@ func showPolicyPlan(o *cli.Options, v *shape.PolicyPlan) error {
 		o.Out.Text("")
 		if err := o.Out.Table([]string{"NAME", "SIZE", "AT", "VERDICT", "NEXT STEP", "WHY"}, rows); err != nil {
 			return err
-		}
-	}
-	for _, d := range v.Items {
-		for _, h := range d.Held {
-			o.Out.Text("held: %s at %s; `signalbox jobs preview show %s` lists the changes", cli.OneLine(d.Name), cli.OneLine(h.Target), h.PreviewID)
 		}
 	}
 	for _, note := range v.Notes {

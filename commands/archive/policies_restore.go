@@ -31,8 +31,7 @@ func newPoliciesRestoreCommand(opts *cli.Options) *cobra.Command {
 			})
 		})
 	cmd.Long = `Copy back what a policy's source has lost, each folder to the root that it came from. The routes back are created. What was
-evicted, or deleted at the source on purpose, is left out; versions restore brings back such a folder. A folder that exists again
-gets only the files that it lacks.` + confirmLong
+evicted, or deleted at the source on purpose, is left out. A backup adds the files that are missing, and replaces none.` + confirmLong
 	cmd.Flags().StringVar(&to, "to", "", "the daemon to restore to (default: the policy's source)")
 	cmd.Flags().StringVar(&root, "root", "", "content root there (default: the one that each folder came from)")
 	_ = cmd.RegisterFlagCompletionFunc("to", completeDaemons(opts))
@@ -74,6 +73,9 @@ func runShipments(ctx context.Context, o *cli.Options, c *cli.Client, run *batch
 	for _, body := range plan.Restores {
 		if key := [2]string{"", body.Path}; !tried[key] {
 			tried[key] = true
+			if len(plan.Restores) == 1 {
+				body.Root = root
+			}
 			r := restoreRun{batchRun: *run, wait: defaultPreviewWait}
 			if err := note(r.restore(ctx, o, c, body), "", ""); err != nil {
 				return nil, err
@@ -83,7 +85,7 @@ func runShipments(ctx context.Context, o *cli.Options, c *cli.Client, run *batch
 	return failures, nil
 }
 
-// transferBack is the batch for torrents, and for folders at daemons that keep no versions.
+// transferBack is the batch for torrents, and for folders that have no backup.
 func transferBack(s shape.Shipment, to shape.JobPeer, root string) shape.NewBatch {
 	body := shape.NewBatch{Operation: "transfer", Source: shape.UUID(s.From.DaemonID), Target: shape.UUID(to.DaemonID), LeaveOut: true}
 	body.Policies = &shape.JobPolicies{KeepFreeBytes: new(int64(archive.RestoreKeepFreeBytes))}
@@ -133,7 +135,6 @@ func restoreSource(ctx context.Context, o *cli.Options, c *cli.Client, run *batc
 	if len(r.V.Unavailable) > 0 {
 		failures = append(failures, "no daemon that is online has an intact copy of "+strings.Join(r.V.Unavailable, ", "))
 	}
-	failures = append(failures, r.V.Partial...)
 	if len(failures)+len(tried) == 0 && len(r.V.Unknown) > 0 {
 		return cli.Exitf(cli.ExitFailed, "nothing was restored, and %s may have lost content: %s", cli.OneLine(r.V.To.Name),
 			cli.OneLine(strings.Join(r.V.Unknown, "; ")))

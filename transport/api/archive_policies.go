@@ -37,7 +37,7 @@ func policyRoutes() []route {
 			about: "Get the plan of a policy, based on the daemons' last reports."},
 		route{at: "POST /archive/policies/{id}/dry-run", id: "dryRunArchivePolicy",
 			op:    withQuery[shape.PolicyPlanQuery, shape.PolicyPlan](planPolicy(true)),
-			about: "Rescan the daemons and get the plan of a policy. Nothing is queued."},
+			about: "Rescan the daemons, run the backups of an enabled policy, and get its plan. Nothing is queued."},
 		route{at: "POST /archive/policies/{id}/preview", id: "previewArchivePolicyChange",
 			op: withBody[deferred[shape.ArchivePolicyChange], shape.PolicyPlan]((*API).previewPolicy), bodyOptional: true,
 			about: "Rescan the daemons and get the first page of the plan that a policy would have with another rule. Nothing is saved."},
@@ -55,10 +55,11 @@ func policyRoutes() []route {
 			about: "Retry the failed and cancelled steps of a policy."},
 		route{at: "POST /archive/policies/{id}/approve", id: "approveHeldRefreshes",
 			op:    withBody[shape.RefreshApproval, shape.ArchivePolicy]((*API).approveRefreshes),
-			about: "Approve held refreshes. 409 if a preview is no longer that of a held refresh."},
+			about: "Approve large changes, at all destinations of their backups. 409 if one no longer waits."},
 		route{at: "POST /archive/policies/{id}/forget", id: "forgetLostContent",
 			op: withBody[shape.NoFields, shape.ArchivePolicy](policyVerb("forget", (*policy.Service).Forget)), bodyOptional: true,
-			about: "Stop tracking evicted content that has no intact copy left, and blocked content that the source has dropped."},
+			about: "Stop tracking evicted content that has no intact copy left, and blocked content that the source has dropped. " +
+				"End the alerts about what its backups have lost."},
 	)
 }
 
@@ -278,7 +279,7 @@ func sumPlan(v *policy.View, plan policy.Plan) shape.PolicyPlan {
 			i, out.Work = len(out.Work), append(out.Work, work)
 		}
 		out.Work[i].Items++
-		if d.Step.Updates() {
+		if d.Step.Request.AddOnly {
 			out.Work[i].Bytes += d.Step.Bytes
 		} else {
 			out.Work[i].Bytes += d.Bytes - d.Step.Shared
@@ -291,13 +292,12 @@ func showDecision(d *policy.Decision) shape.PolicyDecision {
 	out := shape.PolicyDecision{Content: d.Key, Name: d.Name, Bytes: d.Bytes, Copies: d.Copies, At: texts(d.At), Verdict: string(d.Verdict),
 		Why:       d.Why,
 		Qualifier: d.Qualifier, RetryAt: instant(d.RetryAt), CalledOff: d.CalledOff, Dropped: d.Dropped, Lost: d.Lost}
-	for _, h := range d.Held {
-		out.Held = append(out.Held, shape.HeldRefresh{PreviewID: h.Preview.String(), Target: h.Target, Why: h.Why, Since: shape.Time(h.Since),
-			Root: h.Root})
+	if h := d.Held; h != nil {
+		out.Held = []shape.HeldRefresh{{PreviewID: h.ID.String(), Target: h.Target, Why: d.Why, Since: shape.Time(h.Since), Root: h.Root}}
 	}
 	if s := d.Step; s != nil {
 		out.Step = &shape.PolicyStep{Operation: operationWord(&s.Request), Source: *showMachine(s.Source), Target: *showMachine(s.Target), Root: optional.Of(s.Root),
-			Reason: s.Request.Origin.Reason, RenameTo: s.Request.RenameTo}
+			Reason: s.Request.Origin.Reason}
 	}
 	return out
 }

@@ -23,8 +23,11 @@ func (a *API) planSourceRestore(c *call, in shape.SourceRestoreRequest) (out sha
 	if err != nil {
 		return out, err
 	}
-	out = shape.SourceRestore{To: *showMachine(r.Target), Unavailable: texts(r.Unavailable), Partial: texts(r.Partial), Unknown: texts(r.Unknown),
+	out = shape.SourceRestore{To: *showMachine(r.Target), Unavailable: texts(r.Unavailable), Unknown: texts(r.Unknown),
 		Batches: []shape.Shipment{}, Restores: []shape.NewRestore{}}
+	for _, q := range r.Restores {
+		out.Restores = append(out.Restores, shape.NewRestore{Path: q.Path, AsOf: shape.At(q.AsOf), To: shape.UUID(q.To.String()), AddOnly: q.AddOnly})
+	}
 	for _, s := range r.From {
 		_, links, err := a.awaitRoute(c, s.Daemon, r.Target)
 		if err != nil {

@@ -174,13 +174,7 @@ func approveRefreshForm(v *visit) (*form, error) {
 	if err := eachPage(v, v.policyPath("plan"), shape.PolicyPlanQuery{Verdict: "unmet"}, func(unmet []shape.PolicyDecision) bool {
 		for _, d := range unmet {
 			for _, h := range d.Held {
-				what := shape.Qualified(clip(60, d.Name), d.Qualifier)
-				if h.Root != "" {
-					what = "All held files of root " + h.Root
-				}
-				if !slices.ContainsFunc(held.Options, func(o option) bool { return o.Value == h.PreviewID }) {
-					held.Options = append(held.Options, option{Value: h.PreviewID, Label: what + " on " + h.Target + ": " + h.Why})
-				}
+				held.Options = append(held.Options, option{Value: h.PreviewID, Label: shape.Qualified(clip(60, d.Name), d.Qualifier) + ": " + h.Why})
 			}
 		}
 		return false
@@ -192,7 +186,7 @@ func approveRefreshForm(v *visit) (*form, error) {
 	if len(held.Options) == 0 {
 		return f, nil
 	}
-	f.Text = []string{"Check the source and the copies first. The copies that you choose are made equal to it, and their old versions go to the trash.",
+	f.Text = []string{"Check the source and the copies first. The copies that you choose follow the change, and keep the old versions.",
 		"If the source is damaged, as by ransomware, cancel and restore it instead."}
 	f.Fields, f.Verb, f.Danger = []field{held}, "Approve", true
 	f.Do = func() (*page, error) {

@@ -31,7 +31,7 @@ type PolicyRule struct {
 	Hours         string          `json:"hours,omitempty" limit:"bytes=256"`
 	EverySeconds  int64           `json:"every_seconds,omitempty" check:"min=1" limit:"min=60,max=604800" doc:"Default 3600"`
 
-	RefreshLimitPercent int `json:"refresh_limit_percent,omitempty" check:"min=1,max=100" doc:"Share of a copy that refreshes may remove or replace within a week without approval; default 30"`
+	RefreshLimitPercent int `json:"refresh_limit_percent,omitempty" check:"min=1,max=100" doc:"Share of a backup's files that may lose their content without approval; default 30"`
 
 	Ignore              *[]string `json:"ignore,omitempty" check:"max=10000" limit:"eachbytes=4096,reserve=12582912" doc:"Patterns for files inside folders, in gitignore's syntax; absent: system litter in a new policy, otherwise unchanged"`
 	MaxAwaySeconds      int64     `json:"max_away_seconds,omitempty" check:"min=1" limit:"min=60" doc:"How long the daemons of on and to may be offline or without their disks before an alert"`
@@ -78,8 +78,7 @@ func (p JobPolicy) Creator() string {
 
 // PolicyStep is a job that a policy wants.
 type PolicyStep struct {
-	Operation string  `json:"operation" doc:"transfer, refresh, adopt or evict"`
-	RenameTo  string  `json:"rename_to,omitempty" doc:"With adopt: the copy of a folder gets this name"`
+	Operation string  `json:"operation" doc:"transfer, adopt or evict"`
 	Source    JobPeer `json:"source"`
 	Target    JobPeer `json:"target"`
 	Root      *string `json:"root"`
@@ -88,7 +87,7 @@ type PolicyStep struct {
 
 // PolicyDecision is what a policy makes of one piece of content.
 type PolicyDecision struct {
-	Content   string      `json:"content"`
+	Content   string      `json:"content" doc:"Empty in the row of a backup"`
 	Name      string      `json:"name"`
 	Qualifier string      `json:"qualifier,omitempty" doc:"Tells it apart from content of the same name"`
 	Bytes     uint64      `json:"bytes"`
@@ -102,16 +101,16 @@ type PolicyDecision struct {
 	Dropped   bool        `json:"dropped" doc:"The source no longer has it, and no policy evicted it"`
 	Lost      bool        `json:"lost,omitempty" doc:"The policy stops tracking it if its lost content is forgotten"`
 
-	Held []HeldRefresh `json:"held,omitempty" doc:"Its refreshes that wait for approval"`
+	Held []HeldRefresh `json:"held,omitempty" doc:"Of a backup: the large change that waits for approval"`
 }
 
-// HeldRefresh is a refresh of a policy that waits for approval.
+// HeldRefresh is a large change that waits for approval.
 type HeldRefresh struct {
-	PreviewID string `json:"preview_id"`
-	Target    string `json:"target" doc:"Name of the daemon"`
+	PreviewID string `json:"preview_id" doc:"What an approval names; it is no job preview"`
+	Target    string `json:"target" doc:"The daemon or directory with the backup"`
 	Why       string `json:"why"`
 	Since     Time   `json:"since"`
-	Root      string `json:"root,omitempty" doc:"Set if loose files and small folders of this root share the hold. Its preview_id can be approved, but names no job preview"`
+	Root      string `json:"root,omitempty" doc:"The content root at the source"`
 }
 
 // RefreshApproval approves held refreshes.

@@ -100,7 +100,6 @@ type SourceRestore struct {
 	To          JobPeer    `json:"to"`
 	Batches     []Shipment `json:"batches"`
 	Unavailable []string   `json:"unavailable" doc:"Content of which no daemon that is online has an intact copy"`
-	Partial     []string   `json:"partial" doc:"Sentences that name what the batches do not bring back, such as the lost files of a folder that exists again"`
 	Unknown     []string   `json:"unknown" doc:"Sentences that say why the source may have lost more than the server knows of"`
 
 	Restores []NewRestore `json:"restores" doc:"For POST /archive/restores: they bring back the folders that the policy backs up"`

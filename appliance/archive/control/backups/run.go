@@ -181,12 +181,13 @@ func (r *run) describeSource(ctx context.Context) (source *pb.BackupSource, err 
 	return nil, cmp.Or(err, error(fault.New(fault.Unavailable, "%s does not have the backup to copy yet", r.Source())))
 }
 
-// scope leaves out the backups in the source's root that the policy replicates to the same destination.
+// scope leaves out the backups in a root that the policy selects whole. They are replicated, unless they came from the destination.
 func (b *Backup) scope(all []*Backup) *pb.BackupScope {
 	scope := scopeOf(b.Policy, b.SourceRoot)
 	for _, other := range all {
-		if other.Replicates && other.policyNo == b.policyNo && other.SourceRoot == b.SourceRoot && other.Target == b.Target {
-			scope.Replicated = append(scope.Replicated, other.Upstream)
+		isHeld := other.Target == b.Policy.Source && other.TargetRoot == b.SourceRoot && other.Name != nil
+		if isHeld && SelectsAll(b.Policy.Selection, b.SourceRoot) && !slices.Contains(scope.Replicated, *other.Name) {
+			scope.Replicated = append(scope.Replicated, *other.Name)
 		}
 	}
 	return scope

@@ -41,23 +41,6 @@ func selectAbsencesOf(tx store.Reader, daemonNo int64) ([]*absence, error) {
 	return queryAbsences(tx, `WHERE daemon_no = ?`, daemonNo)
 }
 
-// selectGoneOrDue reads those that are gone, or that their daemon is about to check.
-func selectGoneOrDue(tx store.Reader) ([]*absence, error) {
-	return queryAbsences(tx, `WHERE state = 'gone' OR due = ?`, int(dueNow))
-}
-
-// selectFormerSources reads the places from which policies have kept an absent copy, and which its content is known to have left.
-func selectFormerSources(tx store.Reader, a *absence) ([]place, error) {
-	return store.All(tx, func(row *store.Row) (p place, err error) {
-		err = row.Scan(&p.daemonNo, &p.resource)
-		return p, err
-	}, `SELECT DISTINCT daemon_no, resource_id FROM archive_comparisons c
-		WHERE copy_daemon_no = ? AND copy_resource_id = ? AND content = ? AND policy_no <> 0 AND job_no = 0
-			AND NOT EXISTS (SELECT 1 FROM daemon_resources r WHERE r.daemon_no = c.daemon_no AND r.resource_id = c.resource_id AND r.absent = 0)
-			AND NOT EXISTS (SELECT 1 FROM archive_absences a WHERE a.daemon_no = c.daemon_no AND a.resource_id = c.resource_id AND a.state <> 'gone')`,
-		a.daemonNo, a.resource, a.key)
-}
-
 // tracingDaemons are those that can be asked about their disks now.
 const tracingDaemons = `FROM daemons d WHERE online = 1 AND forgotten_at IS NULL`
 
@@ -121,7 +104,8 @@ func deleteAbsence(tx *store.Tx, a *absence, renamed bool) error {
 		a.key, a.daemonNo, a.resource, renamed)
 }
 
-func deleteAbsences(tx *store.Tx, key string) error {
+// DismissAll forgets the absent copies of some content, and so ends their alerts.
+func DismissAll(tx *store.Tx, key string) error {
 	return exec(tx, `DELETE FROM archive_absences WHERE content = ?`, key)
 }
 
@@ -163,11 +147,10 @@ func digestIn(key string) []byte {
 	return []byte(digest)
 }
 
-// changedByJob reports whether an open job evicts or renames the copy, or may still take back what it has put there.
+// changedByJob reports whether an open job evicts the copy, or may still take back what it has put there.
 func changedByJob(tx store.Reader, p place, key string) (is bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_jobs WHERE `+jobsql.Open+`
 		AND (operation = ?1 AND source_daemon_no = ?3 AND restore <> 2 AND instr(definition, ?4) > 0
-			OR request -> 'rename_to' IS NOT NULL AND target_daemon_no = ?3 AND committed = 0 AND request ->> 'resource_id' = CAST(?5 AS TEXT)
 			OR (operation = ?2 OR request -> 'undoes' IS NOT NULL) AND target_daemon_no = ?3 AND committed = 0
 				AND (instr(definition, ?4) > 0 OR instr(definition, ?5) > 0)))`,
 		int32(pb.JobOperation_JOB_OPERATION_EVICT), int32(pb.JobOperation_JOB_OPERATION_TRANSFER), p.daemonNo, digestIn(key), []byte(p.resource)).Scan(&is)
@@ -179,24 +162,6 @@ func replacedByUndo(tx store.Reader, p place, key string) (is bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_copies c JOIN archive_jobs j ON j.job_no = c.verified_job_no
 		WHERE c.daemon_no = ? AND c.resource_id = ? AND c.verified_key NOT IN ('', ?) AND j.request -> 'undoes' IS NOT NULL
 			AND instr(j.definition, ?) > 0)`, p.daemonNo, p.resource, key, digestIn(key)).Scan(&is)
-	return is, err
-}
-
-// replacedByRestore reports content in whose place the last job has put the folder of an earlier time, which may be an empty one.
-func replacedByRestore(tx store.Reader, p place, key string) (bool, error) {
-	var from string
-	_, err := store.Found(tx.QueryRow(`SELECT coalesce(j.request ->> 'resource_id', '') FROM archive_copies c
-			CROSS JOIN archive_jobs j ON j.job_no = c.verified_job_no CROSS JOIN archive_replaced r ON r.job_no = j.job_no
-		WHERE c.daemon_no = ?1 AND c.resource_id = ?2 AND c.verified_key NOT IN ('', ?3) AND r.content = ?3`, p.daemonNo, p.resource, key).Scan(&from))
-	return archive.IsAsOf(from), err
-}
-
-// trashedByRestore reports a folder that a restore is moving to the trash. Its item ends only after the folder's absence is listed.
-func trashedByRestore(tx store.Reader, p place, _ string) (is bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_batches b CROSS JOIN archive_batch_items i INDEXED BY archive_batch_items_by_state
-			ON i.state = 'queued' AND i.batch_no = b.batch_no AND i.source_daemon_no = ?1 AND i.target_daemon_no = ?1 AND i.operation = ?3
-		WHERE b.state = 'started' AND b.operation = 'transfer' AND i.agreed ->> 'removal' AND i.request ->> 'resource_id' = ?2)`,
-		p.daemonNo, p.resource, int32(pb.JobOperation_JOB_OPERATION_ADOPT)).Scan(&is)
 	return is, err
 }
 
@@ -267,7 +232,7 @@ func listedSinceVerified(tx store.Reader, p place) (was bool, err error) {
 	return was, err
 }
 
-// trashed is content that an open eviction or a refresh has moved to the trash.
+// trashed is content that an open eviction has moved to the trash.
 type trashed struct {
 	daemonNo   int64
 	job        uuid.UUID
@@ -320,4 +285,20 @@ func selectAlerts(tx store.Reader, restorable map[string]uuid.UUID) ([]AlertSum,
 				AND (b.since, b.daemon_no, b.resource_id) > (a.since, a.daemon_no, a.resource_id)) AS repeated
 		FROM archive_absences a CROSS JOIN daemons d USING (daemon_no)
 		WHERE a.alert <> '' GROUP BY a.alert, a.daemon_no, repeated, a.content IN (SELECT key FROM json_each(?))`, string(inTrash))
+}
+
+// selectDroppedSince counts what policies have missed at a source since a time. isAwaited: they have yet to notice more.
+func selectDroppedSince(tx store.Reader, daemonNo int64, since time.Time) (n int, isAwaited bool, err error) {
+	err = tx.QueryRow(`SELECT count(DISTINCT k.resource_id) FILTER (WHERE k.missing_at >= ?2), count(*) FILTER (WHERE k.missing_at IS NULL) > 0
+		FROM archive_policies p CROSS JOIN archive_policy_content k USING (batch_no)
+		WHERE p.enabled AND unhex(p.rule ->> 'source', '-') = (SELECT id FROM daemons WHERE daemon_no = ?1)
+			AND NOT EXISTS (SELECT 1 FROM daemon_resources r WHERE r.daemon_no = ?1 AND r.resource_id = k.resource_id AND r.absent = 0)
+			AND NOT EXISTS (SELECT 1 FROM archive_absences a WHERE a.daemon_no = ?1 AND a.resource_id = k.resource_id)`, daemonNo, since).Scan(&n, &isAwaited)
+	return n, isAwaited, err
+}
+
+func isListedAfter(tx store.Reader, daemonNo int64, t time.Time) (is bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM daemon_views WHERE daemon_no = ? AND scope = ? AND committed_at > ?)`,
+		daemonNo, int32(pb.InventoryScope_INVENTORY_SCOPE_RESOURCES), t).Scan(&is)
+	return is, err
 }

@@ -25,6 +25,7 @@ var _ inventory.Absences = (*Service)(nil)
 
 // BeforeListed implements inventory.Absences: it notes the copies that stop being intact. OnListed judges them.
 func (s *Service) BeforeListed(tx *store.Tx, daemonNo, firstQuery int64, list []*pb.ResourceSummary) error {
+	ofBackup := s.ofBackup(tx)
 	evictions := sync.OnceValues(func() (nearbyEvictions, error) { return loadNearbyEvictions(tx) })
 	for _, m := range list {
 		id := m.GetResource().GetIdentity()
@@ -33,7 +34,7 @@ func (s *Service) BeforeListed(tx *store.Tx, daemonNo, firstQuery int64, list []
 		}
 		was, err := selectReplaced(tx, place{daemonNo, m.GetResource().GetResourceId()}, firstQuery, id.GetTreeFingerprint(), intact(m))
 		if err == nil {
-			err = noteAbsence(tx, daemonNo, was)
+			err = noteUnlessBackedUp(tx, daemonNo, was, ofBackup)
 		}
 		if err == nil {
 			err = noteUncheckedLoss(tx, daemonNo, was, m, evictions)
@@ -45,13 +46,23 @@ func (s *Service) BeforeListed(tx *store.Tx, daemonNo, firstQuery int64, list []
 	return nil
 }
 
+func noteUnlessBackedUp(tx *store.Tx, daemonNo int64, was *pb.ResourceSummary, ofBackup func(int64, *pb.ResourceSummary) (bool, error)) error {
+	if !intact(was) {
+		return nil
+	}
+	if is, err := ofBackup(daemonNo, was); err != nil || is {
+		return err
+	}
+	return noteAbsence(tx, daemonNo, was)
+}
+
 // noteAbsence starts to follow a copy, unless it was not intact, a job of ours is exchanging or evicting it, or a user has had it removed.
 func noteAbsence(tx *store.Tx, daemonNo int64, was *pb.ResourceSummary) error {
 	if !intact(was) || IsLitter(was) || IsSideRestore(was) {
 		return nil
 	}
 	a := &absence{place: place{daemonNo, was.GetResource().GetResourceId()}, key: keyOfSummary(was), was: was}
-	for _, explains := range []func(store.Reader, place, string) (bool, error){changedByJob, replacedByUndo, replacedByRestore, trashedByRestore} {
+	for _, explains := range []func(store.Reader, place, string) (bool, error){changedByJob, replacedByUndo} {
 		if meant, err := explains(tx, a.place, a.key); err != nil || meant {
 			return err
 		}
@@ -79,15 +90,12 @@ func (s *Service) reviewListed(tx *store.Tx, daemonNo int64, asked time.Time, li
 
 // OnVanished implements inventory.Absences.
 func (s *Service) OnVanished(tx *store.Tx, daemonNo int64, ids []string, unhashed *pb.Unhashed, full bool) error {
-	hashing := namedIn(unhashed)
+	hashing, ofBackup := namedIn(unhashed), s.ofBackup(tx)
 	for _, id := range ids {
 		at := place{daemonNo, id}
 		was, _, err := selectSummary(tx, at)
 		if err == nil {
-			err = noteAbsence(tx, daemonNo, was)
-		}
-		if err == nil && intact(was) && !hashing[id] { // it had come back, and may only have moved this time
-			err = deleteDeletions(tx, at)
+			err = noteUnlessBackedUp(tx, daemonNo, was, ofBackup)
 		}
 		if err == nil {
 			err = s.review(tx, at, keyOfSummary(was), sighting{hashing: hashing[id]})
@@ -99,7 +107,6 @@ func (s *Service) OnVanished(tx *store.Tx, daemonNo int64, ids []string, unhashe
 	if !full {
 		return nil
 	}
-	s.mayCompare(tx) // After a restore, comparisons wait for a full list even if it shows no change.
 	// The files of a resource that is not listed can go or come back without a change in the list.
 	all, err := selectAbsencesOf(tx, daemonNo)
 	for _, a := range all {
@@ -234,9 +241,6 @@ func (s *Service) rejudge(tx *store.Tx, a *absence, see sighting) error {
 	if err != nil {
 		return err
 	}
-	if a.isTree() && (state == gone || state == noLoss) { // findMoved may have waited for this verdict
-		s.mayCompare(tx)
-	}
 	tx.Hint(func() { s.o.Hub.Wake(AbsencesKey{}) })
 	return s.weighAbsences(tx, a.key)
 }
@@ -268,7 +272,7 @@ func (s *Service) weighAbsences(tx *store.Tx, key string) error {
 	for _, a := range all {
 		switch alert, keep := left.alertOf(a); {
 		case !keep:
-			err = endAbsence(tx, a, left)
+			err = deleteAbsence(tx, a, false)
 		case alert != a.alert:
 			worse := a.alert == ""
 			if alert == AlertLost { // content is lost once, however many copies it had
@@ -284,15 +288,6 @@ func (s *Service) weighAbsences(tx *store.Tx, key string) error {
 		}
 	}
 	return nil
-}
-
-// endAbsence deletes one that concerns nobody. A folder that nobody has been told of is remembered as a Deletion.
-func endAbsence(tx *store.Tx, a *absence, left *remains) error {
-	err := deleteAbsence(tx, a, false)
-	if err != nil || !a.isTree() || a.alert != "" || left.intactAt[a.daemonNo] > 0 {
-		return err
-	}
-	return insertDeletion(tx, Deletion{DaemonNo: a.daemonNo, Was: a.was, At: a.since})
 }
 
 func (s *Service) raise(tx *store.Tx, a *absence) error {
@@ -362,30 +357,12 @@ func (s *Service) Dismiss(ctx context.Context, key string) error {
 		if err := dismissEvicted(tx, key); err != nil {
 			return err
 		}
-		if err := deleteAbsences(tx, key); err != nil {
+		if err := DismissAll(tx, key); err != nil {
 			return err
 		}
 		tx.Hint(func() { s.o.Hub.Wake(AbsencesKey{}) })
 		return audit.RecordAct(ctx, tx, key)
 	})
-}
-
-// DismissAt forgets the absent copies of some content in the roots that a policy sees, and so ends their alerts.
-func DismissAt(tx *store.Tx, key string, sees func(daemon uuid.UUID, root string) bool) error {
-	all, err := selectAbsences(tx, key)
-	if err != nil {
-		return err
-	}
-	for _, a := range all {
-		daemon, err := selectDaemonID(tx, a.daemonNo)
-		if err == nil && sees(daemon, a.was.GetContentRootId()) {
-			err = deleteAbsence(tx, a, false)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // absenceKey is woken when a daemon is to be asked about an absence.
@@ -452,7 +429,6 @@ func (s *Service) trace(ctx context.Context, daemon uuid.UUID, waiting bool) err
 	}); err != nil {
 		return err
 	}
-	_ = s.findMovedFirst(ctx, now) // A failure must not hide a loss. RunComparisons tries again, and reports it.
 	for list := append(now, later...); len(list) > 0; {
 		q := &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES}
 		for len(list) > 0 && len(q.ResourceIds) < tracesPerQuery && proto.Size(q) < traceBytes {

@@ -27,7 +27,7 @@ const (
 	NotListed AbsentState = "unlisted" // its daemon does not list it, and its files are on disk or cannot be checked
 	Outside   AbsentState = "outside"  // its torrent client has moved it out of the content roots
 	Hashing   AbsentState = "hashing"  // its daemon will list it once it has hashed it
-	InTrash   AbsentState = "trash"    // an eviction or a refresh can still be undone
+	InTrash   AbsentState = "trash"    // an eviction can still be undone
 )
 
 // Dismissible reports a state that does not end by itself.
@@ -83,7 +83,7 @@ type AbsentCopy struct {
 	Cause      Cause
 	Alert      Alert
 	Since      time.Time
-	Job        uuid.UUID // the eviction or refresh
+	Job        uuid.UUID // the eviction
 	PurgeAt    time.Time // at the earliest
 
 	lostEvicted folder.Group
@@ -95,7 +95,7 @@ func withAbsent(tx store.Reader, list []*Content, only string, machines []*Machi
 	if err != nil {
 		return nil, err
 	}
-	trash, err := selectTrash(tx, only)
+	trash, err := selectEvicted(tx, only)
 	if err != nil {
 		return nil, err
 	}

@@ -39,11 +39,6 @@ func isTorrent(tx store.Reader, p place) (is bool, err error) {
 	return is, err
 }
 
-func hasCapability(tx store.Reader, daemonNo int64, name string) (can bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM daemon_capabilities WHERE daemon_no = ? AND name = ?)`, daemonNo, name).Scan(&can)
-	return can, err
-}
-
 // selectRestoring returns the online daemons that have restored a copy and not listed it since.
 func selectRestoring(tx store.Reader) ([]*Machine, error) {
 	return store.All(tx, func(row *store.Row) (*Machine, error) {

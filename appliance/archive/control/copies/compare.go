@@ -6,11 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 	"time"
-
-	"github.com/google/uuid"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -104,7 +101,7 @@ func (s *Service) compareDue(ctx context.Context, awaited bool) (left int, err e
 	var due []dueComparison
 	var checks []*dueCheck
 	if err := s.store.View(ctx, func(tx store.Reader) (err error) {
-		if due, err = selectDueComparisons(tx); err == nil {
+		if due, err = s.dueComparisons(tx); err == nil {
 			checks, err = dueChecks(tx)
 		}
 		return err
@@ -134,27 +131,23 @@ func (s *Service) compareDue(ctx context.Context, awaited bool) (left int, err e
 			return left, err
 		}
 	}
-	unread, err := c.findMoved(ctx)
-	return left + unread, err
+	return left, nil
 }
 
 // dueComparison is a wish whose folders are listed in other states than it was made of.
 type dueComparison struct {
 	Wish
-	folder, copy *listedFolder // folder is nil for an eviction, or if it has left its source
-	settles      bool          // it is the first on current inventories since a restore
-	rule         policyTerms
-	last         *Comparison // nil unless it is stored
-	busySince    time.Time   // of the last comparison
-	obsolete     bool        // the folder has another name than the copy, and has changed since: whoever needs it wishes again
+	folder, copy *listedFolder     // folder is nil for an eviction
+	ignore       []string          // of its policy
+	last         folder.Difference // zero unless it is stored
 }
 
 // listedFolder is a folder in the inventory.
 type listedFolder struct {
-	daemon   archive.DaemonRef
-	online   bool
-	summary  *pb.ResourceSummary
-	listedAt time.Time
+	daemon  archive.DaemonRef
+	online  bool
+	summary *pb.ResourceSummary
+	origin  place
 }
 
 func (f *listedFolder) place() place {
@@ -193,10 +186,8 @@ type comparer struct {
 // loadedFolder is the tree of a listed folder.
 type loadedFolder struct {
 	folder.Listing
-	state      string
-	at         place
-	disks      []string
-	attributes string // its attributes_revision
+	state string
+	at    place
 }
 
 var (
@@ -206,9 +197,6 @@ var (
 )
 
 func (c *comparer) compare(ctx context.Context, d dueComparison) error {
-	if d.obsolete {
-		return c.store.Update(ctx, "drop comparison", func(tx *store.Tx) error { return deleteComparison(tx, d.Wish) })
-	}
 	if d.folder.large() || d.copy.large() {
 		release, free := c.o.Inventory.TryLarge()
 		if !free { // a preview may wait long for its daemon, and the small folders are not to wait with it
@@ -217,13 +205,10 @@ func (c *comparer) compare(ctx context.Context, d dueComparison) error {
 		defer release()
 		defer clear(c.last[:])
 	}
-	if d.folder == nil && d.settles {
-		return c.settleVanished(ctx, d)
-	}
 	if d.folder == nil {
 		return c.compareEvicted(ctx, d)
 	}
-	source, err := c.loadWith(ctx, d.folder, d.rule.Refresh)
+	source, err := c.load(ctx, d.folder)
 	if err != nil {
 		return err
 	}
@@ -235,17 +220,13 @@ func (c *comparer) compare(ctx context.Context, d dueComparison) error {
 	if err != nil {
 		return err
 	}
-	terms := folder.Terms{Ignore: folder.Litter(), Top: path.Join(d.copy.summary.GetRelativeDir(), inventory.NameOf(d.copy.summary))}
-	terms.Renamed = inventory.NameOf(d.folder.summary) != inventory.NameOf(d.copy.summary)
+	terms := folder.Terms{Ignore: folder.Litter(), Top: placeInRoot(d.copy.summary)}
 	if d.PolicyNo != 0 {
-		terms.Ignore, _ = folder.ParseIgnore(d.rule.Ignore) // checked when the policy was stored
-		terms.AddOnly = !d.rule.Refresh
-		terms.Mirrors = d.rule.Refresh && !d.rule.Evicts
+		terms.Ignore, _ = folder.ParseIgnore(d.ignore) // checked when the policy was stored
+		terms.AddOnly = true
 	}
-	var mirror *Mirror
+	var history folder.History
 	var contested bool
-	var returned []uuid.UUID
-	var recorded string
 	if err := c.store.View(ctx, func(tx store.Reader) (err error) {
 		if terms.Root, err = selectRoot(tx, d.CopyDaemonNo, d.copy.summary.GetContentRootId()); err != nil {
 			return err
@@ -253,57 +234,30 @@ func (c *comparer) compare(ctx context.Context, d dueComparison) error {
 		if contested, err = selectContested(tx, d.Wish); err != nil {
 			return err
 		}
-		if recorded, err = selectSourceAttributes(tx, d.copied()); err != nil {
-			return err
-		}
-		if returned, err = returnedRemovals(tx, source); err != nil {
-			return err
-		}
-		mirror, err = LoadMirror(tx, d.DaemonNo, d.folder.summary, Location{d.CopyDaemonNo, FolderPath(d.copy.summary)}, d.CopyResourceID)
-		if err != nil {
-			return err
-		}
-		return d.recallLast(tx, &mirror.History)
+		history, err = evictionsOf(tx, d.source())
+		return err
 	}); err != nil {
 		return err
 	}
-	mirror.Outdated = mirror.Outdated && d.rule.Refresh // Only a refresh removes files.
-	mirror.IsBackup = d.rule.IsBackup
-	wasAdopted := mirror.Adopted
-	difference := folder.Compare(&source.Listing, &copied.Listing, terms, &mirror.History)
-	if d.settles {
-		mirror.findDoubtful(source.Files, copied.Files)
+	wasAdopted := d.last.Adopted || d.copy.origin == d.source()
+	history.Adopted = wasAdopted
+	difference := folder.Compare(&source.Listing, &copied.Listing, terms, &history)
+	switch {
+	case wasAdopted || difference.Evicted.Count > 0:
+		difference.Adopted = true
+	case (contested || d.copy.origin != place{}) && !difference.Alike && difference.Others() > 0: // a few common files do not show whose copy it is
+		difference.Adopted = false
 	}
-	if contested && !wasAdopted && !difference.Alike && difference.Others() > 0 { // a few common files do not show whose copy it is
-		difference.Adopted, mirror.Adopted = false, false
-	}
-	difference.Renamed = terms.Renamed
 	if difference.Busy.Count > 0 {
-		difference.BusySince = cmp.Or(d.busySince, c.o.Clock.Now())
+		difference.BusySince = cmp.Or(d.last.BusySince, c.o.Clock.Now())
 	} else if difference.Lacking() > 0 { // a restarted daemon lists a busy file like any other at first
-		difference.BusySince = d.busySince
-	}
-	difference.SameDisks = mirror.SameDisks(source.disks)
-	var found drift
-	if d.rule.Refresh {
-		difference.SourceRevision, difference.SourceListedAt = source.attributes, d.folder.listedAt
-		found = findDrift(source, copied, terms, &mirror.History, &difference)
-	}
-	// A stored tree may count the links of the job that made it, or lack those of a later snapshot. Without a record, they decide
-	// whether files are written again.
-	if (found.Rewrites || recorded == "" && found.Any()) && d.copy.online {
-		if copied, err = c.reload(ctx, d.copy); err != nil {
-			return err
-		}
-		found = findDrift(source, copied, terms, &mirror.History, &difference)
-	}
-	if d.PolicyNo == 0 || difference.Renamed || difference.Blind || !mirror.Adopted {
-		mirror = nil
-	} else if difference.Holds() && difference.Deleted.Count == 0 {
-		mirror.Disks = source.disks
+		difference.BusySince = d.last.BusySince
 	}
 	d.Key = keyOfSummary(d.folder.summary)
-	return c.put(ctx, d, source.state, &difference, found, mirror, returned)
+	return c.store.Update(ctx, "compare folders", func(tx *store.Tx) error {
+		tx.Hint(func() { c.o.Hub.Wake(ComparisonsKey{}) })
+		return putComparison(tx, d, source.state, &difference)
+	})
 }
 
 func (c *comparer) compareEvicted(ctx context.Context, d dueComparison) error {
@@ -311,48 +265,17 @@ func (c *comparer) compareEvicted(ctx context.Context, d dueComparison) error {
 	if err != nil {
 		return err
 	}
-	// The files are read in the transaction that stores the result, because a job that supersedes some renews only stored results.
+	// The files are read in the transaction that stores the result, because a job that restores some renews only stored results.
 	return c.store.Update(ctx, "compare folders", func(tx *store.Tx) error {
 		files, err := eviction{jobNo: d.JobNo, source: d.source(), name: inventory.NameOf(d.copy.summary)}.files(tx)
 		if err != nil {
 			return err
 		}
-		released := len(files.Away) + len(files.Superseded) + len(files.Restored)
+		released := len(files.Away) + len(files.Restored)
 		difference := folder.Difference{Missing: folder.Lacks(files.Away, &copied.Listing), Adopted: true, Blind: copied.Blind || released == 0}
 		difference.Same = released - difference.Missing.Count
 		tx.Hint(func() { c.o.Hub.Wake(ComparisonsKey{}) })
 		return putComparison(tx, d, "evicted", &difference)
-	})
-}
-
-// put stores a comparison with the history that it has brought up to date, which may be nil. It ends the held removals
-// whose files have returned.
-func (c *comparer) put(ctx context.Context, d dueComparison, sourceState string, difference *folder.Difference, found drift, mirror *Mirror,
-	returned []uuid.UUID) error {
-	return c.store.Update(ctx, "compare folders", func(tx *store.Tx) (err error) {
-		if difference.Drift, err = found.due(tx, d.copied()); err != nil { // here, because a job may have committed meanwhile
-			return err
-		}
-		if mirror != nil {
-			if stored, err := mirror.Store(tx); err != nil || !stored {
-				return firstError(err, errChanged)
-			}
-		}
-		if mirror != nil && d.settles {
-			if err := settleRestore(tx, d, mirror); err != nil {
-				return err
-			}
-		}
-		for _, id := range returned {
-			if err := deleteHeldRemoval(tx, id); err != nil {
-				return err
-			}
-		}
-		if err := noteChangedCopy(tx, d, difference); err != nil {
-			return err
-		}
-		tx.Hint(func() { c.o.Hub.Wake(ComparisonsKey{}) })
-		return putComparison(tx, d, sourceState, difference)
 	})
 }
 
@@ -365,30 +288,13 @@ func firstError(err, otherwise error) error {
 
 // load returns the tree of a folder in the state in which it is listed. It asks the daemon only if another is stored.
 func (c *comparer) load(ctx context.Context, f *listedFolder) (*loadedFolder, error) {
-	return c.loadWith(ctx, f, false)
-}
-
-// reload is load of a tree that is fetched now.
-func (c *comparer) reload(ctx context.Context, f *listedFolder) (*loadedFolder, error) {
-	if err := c.fetch(ctx, f); err != nil {
-		return nil, err
-	}
-	clear(c.last[:])
-	return c.load(ctx, f)
-}
-
-// loadWith can also ask if the stored tree has other attributes. It takes those that come, which may be newer than the listed ones.
-func (c *comparer) loadWith(ctx context.Context, f *listedFolder, attributes bool) (*loadedFolder, error) {
 	want := stateOfFolder(f.summary)
-	current := func(l *loadedFolder) bool {
-		return l.state == want && (!attributes || !f.online || l.attributes == f.summary.GetAttributesRevision())
-	}
-	if i := slices.IndexFunc(c.last[:], func(l *loadedFolder) bool { return l != nil && l.at == f.place() && current(l) }); i >= 0 {
+	if i := slices.IndexFunc(c.last[:], func(l *loadedFolder) bool { return l != nil && l.at == f.place() && l.state == want }); i >= 0 {
 		return c.last[i], nil
 	}
 	c.last = [2]*loadedFolder{c.last[1]}
 	l, err := c.stored(ctx, f)
-	if err == nil && !current(l) {
+	if err == nil && l.state != want {
 		if err = c.fetch(ctx, f); err == nil {
 			l, err = c.stored(ctx, f)
 		}
@@ -415,7 +321,6 @@ func (c *comparer) stored(ctx context.Context, f *listedFolder) (*loadedFolder, 
 		return l, err
 	}
 	l.Files = make([]folder.File, 0, f.summary.GetFileCount())
-	l.Attributes, l.attributes = make([]folder.Attributes, 0, f.summary.GetFileCount()), tree.Header.GetAttributesRevision()
 	noted := 0
 	err = c.o.Inventory.EachFile(ctx, tree, func(e *pb.FileEntry) error {
 		l.Add(e)
@@ -424,7 +329,7 @@ func (c *comparer) stored(ctx context.Context, f *listedFolder) (*loadedFolder, 
 		}
 		return nil
 	})
-	l.state, l.disks = folderState(id, len(l.Skipped), noted), DisksOf(tree.Header)
+	l.state = folderState(id, len(l.Skipped), noted)
 	return l, err
 }
 

@@ -1,6 +1,7 @@
 package copies
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -29,10 +30,6 @@ func insertWishes(tx *store.Tx, wishes []Wish) error {
 	return nil
 }
 
-func deleteComparison(tx *store.Tx, w Wish) error {
-	return exec(tx, `DELETE FROM archive_comparisons WHERE `+isWish, w.args()...)
-}
-
 // ForgetComparisons deletes those of a policy, whose patterns they went by.
 func ForgetComparisons(tx *store.Tx, policyNo int64) error {
 	return exec(tx, `DELETE FROM archive_comparisons WHERE policy_no = ?`, policyNo)
@@ -44,19 +41,10 @@ func (s *Service) RenewComparisons(tx *store.Tx, policyNo int64) error {
 	return exec(tx, `UPDATE archive_comparisons SET copy_state = '' WHERE policy_no = ?`, policyNo)
 }
 
-// renewComparisonsWith is for a copy whose history a job has changed.
-func renewComparisonsWith(tx *store.Tx, copied place) error {
-	return exec(tx, `UPDATE archive_comparisons SET copy_state = '' WHERE copy_daemon_no = ? AND copy_resource_id = ?`, copied.daemonNo, copied.resource)
-}
-
-// renewComparisonsOf is for a source that a job has restored. It may have its old fingerprint on other disks.
-func renewComparisonsOf(tx *store.Tx, source place) error {
-	res, err := tx.Exec(`UPDATE archive_comparisons SET copy_state = '' WHERE daemon_no = ? AND resource_id = ? AND policy_no <> 0`,
-		source.daemonNo, source.resource)
-	if err != nil || res.RowsAffected() == 0 {
-		return err
-	}
-	return inventory.MarkTreeOutdated(tx, source.daemonNo, source.resource)
+// renewComparisonsWith is for a folder that a job has written. One that it has made anew is nobody's copy but its source's.
+func renewComparisonsWith(tx *store.Tx, copied place, isNew bool) error {
+	return exec(tx, `UPDATE archive_comparisons SET copy_state = '', difference = iif(?, json_remove(difference, '$.adopted'), difference)
+		WHERE copy_daemon_no = ? AND copy_resource_id = ?`, isNew, copied.daemonNo, copied.resource)
 }
 
 // putComparison does not bring back a row that a change of its policy has deleted meanwhile.
@@ -84,12 +72,6 @@ type Comparison struct {
 	sourceState, copyState string
 }
 
-// Made reports whether the folders were ever compared.
-func (c *Comparison) Made() bool { return c.sourceState != "" }
-
-// IsOfCopy reports whether the copy is listed as it was compared.
-func (c *Comparison) IsOfCopy(s *pb.ResourceSummary) bool { return c.copyState == stateOfFolder(s) }
-
 // selectComparisons reads those of a key, or all for "".
 func selectComparisons(tx store.Reader, key string) ([]*Comparison, error) {
 	only, args := "", []any(nil)
@@ -112,8 +94,6 @@ func Comparisons(tx store.Reader) ([]*Comparison, error) { return selectComparis
 // Conditions on a row r of daemon_resources.
 const (
 	sqlAnyFolder = `1`
-	sqlNotRotten = `NOT EXISTS (SELECT 1 FROM archive_copies x WHERE x.daemon_no = r.daemon_no AND x.resource_id = r.resource_id
-		AND x.rotten_since IS NOT NULL)`
 	// sqlComparable: it has a namesake at another daemon, or is part of a comparison.
 	sqlComparable = `(r.name IN (SELECT name FROM daemon_resources WHERE absent = 0 GROUP BY name HAVING min(daemon_no) < max(daemon_no))
 		OR EXISTS (SELECT 1 FROM archive_comparisons x WHERE x.daemon_no = r.daemon_no AND x.resource_id = r.resource_id)
@@ -121,28 +101,29 @@ const (
 )
 
 // selectFolders reads the listed folders that meet a condition.
-func selectFolders(tx store.Reader, condition string) (all map[place]*listedFolder, byName map[string][]*listedFolder, origins map[place]place, err error) {
-	all, byName, origins = map[place]*listedFolder{}, map[string][]*listedFolder{}, map[place]place{}
+func selectFolders(tx store.Reader, condition string) (all map[place]*listedFolder, byName map[string][]*listedFolder, err error) {
+	all, byName = map[place]*listedFolder{}, map[string][]*listedFolder{}
 	err = store.Each(tx, func(row *store.Row) error {
-		f, summary, origin := &listedFolder{}, []byte(nil), place{}
-		err := row.Scan(&f.daemon.No, &f.daemon.ID, &f.online, &summary, &f.listedAt, &origin.daemonNo, &origin.resource)
+		f, summary := &listedFolder{}, []byte(nil)
+		err := row.Scan(&f.daemon.No, &f.daemon.ID, &f.online, &summary, &f.origin.daemonNo, &f.origin.resource)
 		if err == nil {
 			f.summary, err = readSummary(summary)
 		}
 		if err == nil && f.summary.GetBackendState() != pb.BackendState_BACKEND_STATE_ERROR {
 			name := inventory.NameOf(f.summary)
-			all[f.place()], byName[name], origins[f.place()] = f, append(byName[name], f), origin
+			all[f.place()], byName[name] = f, append(byName[name], f)
 		}
 		return err
-	}, `SELECT d.daemon_no, d.id, d.online, r.summary, r.seen_at, coalesce(c.origin_daemon_no, 0), coalesce(c.origin_resource, '')
+	}, `SELECT d.daemon_no, d.id, d.online, r.summary, coalesce(c.origin_daemon_no, 0), coalesce(c.origin_resource, '')
 		FROM daemon_resources r CROSS JOIN daemons d USING (daemon_no) LEFT JOIN archive_copies c USING (daemon_no, resource_id)
 		WHERE r.absent = 0 AND r.tree <> '' AND r.infohash_v1 = '' AND r.infohash_v2 = '' AND d.forgotten_at IS NULL AND `+condition)
-	return all, byName, origins, err
+	return all, byName, err
 }
 
-// selectDueComparisons finds the rows that are out of date, and the namesakes that differ and that no policy compares.
-func selectDueComparisons(tx store.Reader) (due []dueComparison, err error) {
-	folders, byName, origins, err := selectFolders(tx, sqlComparable)
+// dueComparisons finds the rows that are out of date, and the namesakes that differ and that no policy compares
+// or backs up.
+func (s *Service) dueComparisons(tx store.Reader) (due []dueComparison, err error) {
+	folders, byName, err := selectFolders(tx, sqlComparable)
 	if err != nil || len(folders) == 0 {
 		return nil, err
 	}
@@ -150,32 +131,25 @@ func selectDueComparisons(tx store.Reader) (due []dueComparison, err error) {
 	if err != nil {
 		return nil, err
 	}
-	rules, err := selectPolicyTerms(tx)
+	ignored, err := selectIgnored(tx)
 	if err != nil {
 		return nil, err
 	}
-	restored, err := selectRestoredMirrors(tx)
+	backups, err := s.o.Backups().Ends(tx)
 	if err != nil {
 		return nil, err
 	}
 	covered, current := map[[2]place]bool{}, map[[2]place]bool{}
 	for _, r := range rows {
-		d := dueComparison{Wish: r.Wish, copy: folders[r.copied()], rule: rules[r.PolicyNo], busySince: r.BusySince, last: r}
+		d := dueComparison{Wish: r.Wish, copy: folders[r.copied()], ignore: ignored[r.PolicyNo], last: r.Difference}
 		if r.JobNo == 0 {
 			d.folder = folders[r.source()]
 		}
-		if d.settles, err = settlesRestore(tx, r, &d, restored); err != nil {
-			return nil, err
-		}
-		if d.copy == nil || r.JobNo == 0 && d.folder == nil && !d.settles {
+		if d.copy == nil || r.JobNo == 0 && d.folder == nil {
 			continue
 		}
 		sourceChanged := d.folder != nil && stateOfFolder(d.folder.summary) != r.sourceState
-		outdated := sourceChanged || d.settles || stateOfFolder(d.copy.summary) != r.copyState
-		if d.rule.Refresh && d.folder != nil {
-			outdated = outdated || r.DriftOutdated(d.folder.summary, d.folder.listedAt)
-		}
-		d.obsolete = r.Renamed
+		outdated := sourceChanged || stateOfFolder(d.copy.summary) != r.copyState
 		switch pair := [2]place{r.source(), r.copied()}; {
 		case r.PolicyNo == 0 && r.JobNo == 0:
 			current[pair] = !outdated
@@ -188,10 +162,13 @@ func selectDueComparisons(tx store.Reader) (due []dueComparison, err error) {
 		}
 	}
 	for name, list := range byName {
+		list = slices.DeleteFunc(list, func(f *listedFolder) bool {
+			return backupList(backups).has(&Copy{DaemonNo: f.daemon.No, Summary: f.summary, origin: f.origin})
+		})
 		for _, a := range list {
 			for _, b := range list {
 				pair := [2]place{a.place(), b.place()}
-				related := a.summary.GetRelativeDir() == b.summary.GetRelativeDir() || origins[pair[0]] == pair[1] || origins[pair[1]] == pair[0]
+				related := a.summary.GetRelativeDir() == b.summary.GetRelativeDir() || a.origin == pair[1] || b.origin == pair[0]
 				telling := keyOfSummary(a.summary) != keyOfSummary(b.summary) || a.summary.GetUncarriedCount() > 0
 				if a.daemon != b.daemon && related && telling && !covered[pair] && !current[pair] && !folder.IsLitter(name) {
 					due = append(due, dueComparison{folder: a, copy: b, Wish: Wish{DaemonNo: a.daemon.No, ResourceID: pair[0].resource,
@@ -203,29 +180,18 @@ func selectDueComparisons(tx store.Reader) (due []dueComparison, err error) {
 	return due, nil
 }
 
-// policyTerms is what comparisons need of a policy's rule.
-type policyTerms struct {
-	Ignore  []string
-	Refresh bool
-	Evicts  bool
-	// IsBackup: `folders add` has made it, so it has never evicted anything.
-	IsBackup bool
-}
-
-func selectPolicyTerms(tx store.Reader) (map[int64]policyTerms, error) {
-	all := map[int64]policyTerms{}
+// selectIgnored reads the ignore patterns of each policy.
+func selectIgnored(tx store.Reader) (map[int64][]string, error) {
+	all := map[int64][]string{}
 	return all, store.Each(tx, func(row *store.Row) error {
-		var no int64
-		var terms policyTerms
-		var text string
-		if err := row.Scan(&no, &text, &terms.Refresh, &terms.Evicts, &terms.IsBackup); err != nil {
+		no, text, patterns := int64(0), "", []string(nil)
+		if err := row.Scan(&no, &text); err != nil {
 			return err
 		}
-		err := store.FromJSON(text, &terms.Ignore)
-		all[no] = terms
+		err := store.FromJSON(text, &patterns)
+		all[no] = patterns
 		return err
-	}, `SELECT batch_no, coalesce(rule -> 'ignore', '[]'), coalesce(rule ->> 'refresh', 0), rule ->> 'give_up' IS NOT NULL,
-		rule ->> 'backup' IS NOT NULL FROM archive_policies`)
+	}, `SELECT batch_no, coalesce(rule -> 'ignore', '[]') FROM archive_policies`)
 }
 
 // selectRoot is nil if the daemon has not reported the root.
@@ -241,9 +207,6 @@ func selectRoot(tx store.Reader, daemonNo int64, rootID string) (*pb.StorageEntr
 
 // pruneComparisons deletes those that have been of no use since a time. One whose source is gone tells a policy where the folder stays.
 func pruneComparisons(tx *store.Tx, before time.Time) (int64, error) {
-	if err := pruneChangedCopies(tx); err != nil {
-		return 0, err
-	}
 	const listed = `EXISTS (SELECT 1 FROM daemon_resources r WHERE r.daemon_no = c.daemon_no AND r.resource_id = c.resource_id AND r.absent = 0)`
 	copyListed := strings.NewReplacer("c.daemon_no", "c.copy_daemon_no", "c.resource_id", "c.copy_resource_id").Replace(listed)
 	res, err := tx.Exec(`DELETE FROM archive_comparisons AS c WHERE compared_at < ? AND (NOT `+copyListed+` OR policy_no = 0 AND job_no = 0 AND NOT `+listed+`)`, before)
@@ -258,11 +221,16 @@ func selectDeleted(tx store.Reader) (map[string]string, error) {
 		err := row.Scan(&key, &how)
 		all[key] = how
 		return err
-	}, `SELECT k.content, coalesce((SELECT iif(r.state = 'held', 'deleted or evicted', 'evicted') FROM archive_held_removals r
-				WHERE r.daemon_no = d.daemon_no AND r.resource_id = k.resource_id AND r.state <> 'approved' ORDER BY r.state LIMIT 1),
-			'deleted or renamed') || ' at ' || d.name
+	}, `SELECT k.content, 'deleted or renamed at ' || d.name
 		FROM archive_policy_content k CROSS JOIN archive_policies p USING (batch_no)
 		CROSS JOIN daemons d ON d.id = unhex(p.rule ->> 'source', '-') WHERE k.fate = 'deleted'
 		UNION ALL SELECT g.content, 'evicted at ' || d.name FROM archive_given_up g CROSS JOIN archive_jobs j USING (job_no)
 		CROSS JOIN daemons d ON d.daemon_no = j.source_daemon_no WHERE `+sqlReleased+` AND `+SQLByHand)
+}
+
+// selectContested reports whether a policy compares another folder with the same copy.
+func selectContested(tx store.Reader, w Wish) (contested bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_comparisons WHERE copy_daemon_no = ? AND copy_resource_id = ? AND policy_no <> 0
+		AND (daemon_no <> ? OR resource_id <> ?))`, w.CopyDaemonNo, w.CopyResourceID, w.DaemonNo, w.ResourceID).Scan(&contested)
+	return contested, err
 }

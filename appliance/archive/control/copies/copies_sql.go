@@ -15,12 +15,12 @@ func selectMachines(tx store.Reader) ([]*Machine, error) {
 	list, err := store.All(tx, func(row *store.Row) (*Machine, error) {
 		m := &Machine{hardware: &pb.Hardware{}, free: map[string]*uint64{}, roots: map[string]*pb.StorageEntry{}}
 		var hardware []byte
-		if err := row.Scan(&m.No, &m.ID, &m.Name, &m.Online, &m.ListedAt, &hardware, &m.joinedAt); err != nil {
+		if err := row.Scan(&m.No, &m.ID, &m.Name, &m.Online, &m.ListedAt, &hardware); err != nil {
 			return nil, err
 		}
 		_, err := archive.ReadStored(hardware, m.hardware)
 		return m, err
-	}, `SELECT d.daemon_no, d.id, d.name, d.online, v.committed_at, h.hardware, d.created_at
+	}, `SELECT d.daemon_no, d.id, d.name, d.online, v.committed_at, h.hardware
 		FROM daemons d LEFT JOIN daemon_views v ON v.daemon_no = d.daemon_no AND v.scope = ? LEFT JOIN daemon_hardware h ON h.daemon_no = d.daemon_no
 		WHERE d.forgotten_at IS NULL ORDER BY d.name, d.daemon_no`, int32(pb.InventoryScope_INVENTORY_SCOPE_RESOURCES))
 	if err != nil {
@@ -124,9 +124,9 @@ func Report(tx store.Reader, daemonNo int64, resourceID string) (*pb.CopyReport,
 }
 
 // selectRotten returns the keys of the content with a rotten copy, that with the oldest first.
-func selectRotten(tx store.Reader, limit int) ([]string, error) {
+func selectRotten(tx store.Reader) ([]string, error) {
 	return store.Column[string](tx, `SELECT c.report_key FROM archive_copies c CROSS JOIN daemon_resources r USING (daemon_no, resource_id)
-		WHERE c.rotten_since IS NOT NULL AND r.absent = 0 GROUP BY c.report_key ORDER BY min(c.rotten_since) LIMIT ?`, limit)
+		WHERE c.rotten_since IS NOT NULL AND r.absent = 0 GROUP BY c.report_key ORDER BY min(c.rotten_since)`)
 }
 
 func countRotten(tx store.Reader) (n int, err error) {
@@ -147,13 +147,11 @@ func putReport(tx *store.Tx, daemonNo int64, r *pb.CopyReport, scrubbedAt time.T
 	if err != nil {
 		return err
 	}
-	return exec(tx, `INSERT INTO archive_copies (daemon_no, resource_id, report, report_key, scrubbed_at, rotten_since, outdated, versions_corrupt_since)
-		VALUES (?1, ?2, ?3, ?4, ?5, iif(?6, ?7, NULL), ?8, iif(?10, ?7, NULL))
+	return exec(tx, `INSERT INTO archive_copies (daemon_no, resource_id, report, report_key, scrubbed_at, rotten_since, outdated)
+		VALUES (?1, ?2, ?3, ?4, ?5, iif(?6, ?7, NULL), ?8)
 		ON CONFLICT DO UPDATE SET report = ?3, report_key = ?4, scrubbed_at = iif(?9, ?5, scrubbed_at), changed = iif(?9 AND ?5 IS NOT NULL, 0, changed),
-			rotten_since = iif(?6, coalesce(rotten_since, ?7), NULL), outdated = outdated + ?8,
-			versions_corrupt_since = iif(?10, coalesce(versions_corrupt_since, ?7), NULL)`,
-		daemonNo, r.GetResource().GetResourceId(), b, KeyOf(r.GetResource().GetIdentity()), scrubbedAt, r.GetRottenCount() > 0, tx.Now(), outdated, news,
-		r.GetCorruptVersionCount() > 0)
+			rotten_since = iif(?6, coalesce(rotten_since, ?7), NULL), outdated = outdated + ?8`,
+		daemonNo, r.GetResource().GetResourceId(), b, KeyOf(r.GetResource().GetIdentity()), scrubbedAt, r.GetRottenCount() > 0, tx.Now(), outdated, news)
 }
 
 func putHardware(tx *store.Tx, daemonNo int64, h *pb.Hardware) error {
@@ -215,7 +213,7 @@ func markGone(tx *store.Tx, p place) error {
 // dropReport forgets a copy that a scrub did not find. Should it come back, a job's reading must not outlive the rot found since.
 func dropReport(tx *store.Tx, p place) error {
 	return exec(tx, `UPDATE archive_copies SET report = NULL, report_key = '', scrubbed_at = NULL, rotten_since = NULL, verified_files = 0,
-		verified_bytes = 0, sent_key = '', whole_at = NULL, versions_corrupt_since = NULL WHERE daemon_no = ? AND resource_id = ?`, p.daemonNo, p.resource)
+		verified_bytes = 0, sent_key = '', whole_at = NULL WHERE daemon_no = ? AND resource_id = ?`, p.daemonNo, p.resource)
 }
 
 // change is a copy whose row of the inventory is to be asked for, and how often that was noted.
@@ -326,9 +324,6 @@ func forgetDaemon(tx *store.Tx, daemonNo int64) error {
 		return err
 	}
 	if err := exec(tx, `DELETE FROM archive_mirrors WHERE ? IN (daemon_no, source_daemon_no)`, daemonNo); err != nil {
-		return err
-	}
-	if err := exec(tx, `UPDATE archive_held_removals SET state = 'skipped' WHERE daemon_no = ? AND state = 'held'`, daemonNo); err != nil {
 		return err
 	}
 	return exec(tx, `DELETE FROM daemon_hardware WHERE daemon_no = ?`, daemonNo)

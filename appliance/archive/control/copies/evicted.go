@@ -1,12 +1,9 @@
 package copies
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
-
-	"github.com/google/uuid"
 
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/files/folder"
@@ -18,39 +15,18 @@ type eviction struct {
 	jobNo  int64
 	source place
 	name   string // of the folder
-	// removal is set if no such job is known, and a Removal stands in for it. jobNo is then the last job before that.
-	removal uuid.UUID
 }
 
 // EvictedFiles are the files of evictions, by what has become of them. Each list is sorted by path.
 type EvictedFiles struct {
 	Away []folder.File
-	// Superseded are away too, but a user has approved that a copy replaces or removes them.
-	Superseded []folder.File
 	// Restored are those that a later job has brought back.
 	Restored []folder.File
 }
 
-// notRestored joins Away and Superseded.
-func (e EvictedFiles) notRestored() []folder.File {
-	if len(e.Superseded) == 0 {
-		return e.Away
-	}
-	all := slices.Concat(e.Away, e.Superseded)
-	folder.Sort(all)
-	return all
-}
-
-func (e eviction) released(tx store.Reader) ([]folder.File, error) {
-	if e.removal != uuid.Nil {
-		return selectRemovalFiles(tx, e.removal)
-	}
-	return EvictedBy(tx, e.jobNo)
-}
-
 // files reads what it has released.
 func (e eviction) files(tx store.Reader) (files EvictedFiles, err error) {
-	released, err := e.released(tx)
+	released, err := EvictedBy(tx, e.jobNo)
 	if err != nil {
 		return files, err
 	}
@@ -58,15 +34,12 @@ func (e eviction) files(tx store.Reader) (files EvictedFiles, err error) {
 	if err != nil {
 		return files, err
 	}
-	superseded, err := selectSupersededAfter(tx, e)
 	files.Away = released[:0]
 	for _, f := range released {
 		switch {
 		case f.Kind == folder.Directory:
 		case folder.Contains(back, f):
 			files.Restored = append(files.Restored, f)
-		case folder.Contains(superseded, f):
-			files.Superseded = append(files.Superseded, f)
 		default:
 			files.Away = append(files.Away, f)
 		}
@@ -82,13 +55,21 @@ func filesOfEvictions(tx store.Reader, list []eviction) (all EvictedFiles, err e
 			return all, err
 		}
 		all.Away = append(all.Away, more.Away...)
-		all.Superseded = append(all.Superseded, more.Superseded...)
 		all.Restored = append(all.Restored, more.Restored...)
 	}
 	folder.Sort(all.Away)
-	folder.Sort(all.Superseded)
 	folder.Sort(all.Restored)
 	return all, nil
+}
+
+// evictionsOf is the history of a folder, as far as it tells evicted files from others.
+func evictionsOf(tx store.Reader, source place) (folder.History, error) {
+	list, err := selectEvictionsFrom(tx, source)
+	if err != nil {
+		return folder.History{}, err
+	}
+	files, err := filesOfEvictions(tx, list)
+	return folder.History{Evicted: files.Away, Restored: files.Restored}, err
 }
 
 // StillEvicted returns the files that are evicted from a daemon's folders of a name, sorted by path.
@@ -98,7 +79,7 @@ func StillEvicted(tx store.Reader, daemonNo int64, name string) ([]folder.File, 
 		return nil, err
 	}
 	files, err := filesOfEvictions(tx, slices.DeleteFunc(list, func(e eviction) bool { return e.source.daemonNo != daemonNo }))
-	return files.notRestored(), err
+	return files.Away, err
 }
 
 // Home is the name with which a file was evicted.
@@ -130,7 +111,7 @@ func EvictedHomes(tx store.Reader, files []folder.File) (map[folder.File][]Home,
 	}
 	wanted, homes := contentOf(files), map[folder.File][]Home{}
 	for _, e := range list {
-		released, err := e.released(tx)
+		released, err := EvictedBy(tx, e.jobNo)
 		if err != nil {
 			return nil, err
 		}
@@ -149,17 +130,6 @@ func EvictedHomes(tx store.Reader, files []folder.File) (map[folder.File][]Home,
 	return homes, nil
 }
 
-// learnSuperseded ends the alerts about evicted files that a user has changed on purpose at the source of a refresh.
-func learnSuperseded(tx *store.Tx, jobNo int64, source place, name string) error {
-	if err := cmp.Or(renewSupersededEvictions(tx, name), renewSupersededChecks(tx, name)); err != nil {
-		return err
-	}
-	if approved, err := selectSupersedes(tx, jobNo); err != nil || !approved {
-		return err
-	}
-	return deleteSuperseded(tx, source)
-}
-
 // learnRestored notes the folder that a transfer has brought evicted files to, and stops checking evictions that have none left.
 func learnRestored(tx *store.Tx, jobNo int64, at place) error {
 	if found, err := placeRestored(tx, jobNo, at); err != nil || !found {
@@ -174,7 +144,7 @@ func learnRestored(tx *store.Tx, jobNo int64, at place) error {
 		if err == nil {
 			err = renewRestoredChecks(tx, e.jobNo)
 		}
-		if err == nil && len(files.Away) == 0 && e.removal == uuid.Nil {
+		if err == nil && len(files.Away) == 0 {
 			err = unwatchEviction(tx, e.jobNo)
 		}
 		if err != nil {
@@ -203,10 +173,7 @@ func markLostEvictions(tx store.Reader, list []*Content, now time.Time) error {
 			continue
 		}
 		for _, r := range evicted.Relations {
-			related, err := selectAnyMirror(tx, r.Copy.Location(), r.DaemonNo)
-			if err != nil {
-				return err
-			}
+			related := r.Same > 0 || r.Copy.origin.daemonNo == r.DaemonNo || watched[r.JobNo].DaemonNo == r.CopyDaemonNo
 			switch w := watched[r.JobNo]; {
 			case !related || r.JobNo == 0 || r.Lacking() == 0:
 			case !w.Checked || r.Blind || w.Missing.Count > 0 && w.DaemonNo != r.CopyDaemonNo:

@@ -96,7 +96,7 @@ func dueChecks(tx store.Reader) (due []*dueCheck, err error) {
 	if err != nil || len(changed)+len(searches) == 0 {
 		return nil, err
 	}
-	folders, _, _, err := selectFolders(tx, sqlAnyFolder)
+	folders, _, err := selectFolders(tx, sqlAnyFolder)
 	if err != nil {
 		return nil, err
 	}

@@ -7,10 +7,10 @@ import (
 	"signalbox/store"
 )
 
-// sqlChecks are those of the evictions that have stored their files.
+// sqlChecks are those of the evictions that have stored their files, and that no backup keeps.
 const sqlChecks = `FROM archive_evicted_checks k CROSS JOIN archive_evicted_files f ON f.job_no = k.job_no AND f.part = 0
 		CROSS JOIN archive_jobs j ON j.job_no = k.job_no
-	WHERE ` + sqlReleased
+	WHERE ` + sqlReleased + ` AND NOT ` + sqlIntoBackup
 
 const sqlWatched = `EXISTS (SELECT 1 FROM archive_given_up g WHERE g.job_no = k.job_no)`
 
@@ -81,19 +81,10 @@ func startSearches(tx *store.Tx, at place) (some bool, err error) {
 	return err == nil && res.RowsAffected() > 0, err
 }
 
-// sqlRenewChecks makes checks due, as k, after a job has changed which files are expected.
-const sqlRenewChecks = `UPDATE archive_evicted_checks AS k
-	SET copy_state = iif(copy_state = '', '', 'outdated'), search_from = iif(copy_state = '', -1, search_from) WHERE `
-
 // renewRestoredChecks is for an eviction whose missing files may be back at their source.
 func renewRestoredChecks(tx *store.Tx, jobNo int64) error {
-	return exec(tx, sqlRenewChecks+`job_no = ? AND length(missing) > 0`, jobNo)
-}
-
-// renewSupersededChecks is renewSupersededEvictions for the checks by content.
-func renewSupersededChecks(tx *store.Tx, name string) error {
-	return exec(tx, sqlRenewChecks+`EXISTS (SELECT 1 FROM archive_superseded_files WHERE name = ?1)
-		AND EXISTS (SELECT 1 FROM archive_jobs j WHERE j.job_no = k.job_no AND j.title = ?1)`, name)
+	return exec(tx, `UPDATE archive_evicted_checks SET copy_state = iif(copy_state = '', '', 'outdated'),
+		search_from = iif(copy_state = '', -1, search_from) WHERE job_no = ? AND length(missing) > 0`, jobNo)
 }
 
 // selectWatchedChecks reads those that a policy reports on. It leaves out an eviction if one of its folders has been evicted from

@@ -31,12 +31,12 @@ func (s *share) followEdits(here *finder) {
 	folder.Sort(s.expected)
 }
 
-// newEdits returns the files that have taken the places of newly missing ones, or of those whose change a user has approved.
+// newEdits returns the files that have taken the places of newly missing ones.
 // A file that comes after a loss was dismissed only has the same name.
 func (s *share) newEdits(here *finder, o *outcome) (edits []folder.File) {
 	for _, f := range o.files {
 		_, hasEdit := folder.Find(s.edits, f.Path)
-		isGone := folder.Contains(o.missing, f) && s.matters(f) || folder.Contains(s.superseded, f)
+		isGone := folder.Contains(o.missing, f) && s.matters(f)
 		if hasEdit || !isGone {
 			continue
 		}

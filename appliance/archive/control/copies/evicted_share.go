@@ -10,12 +10,11 @@ import (
 // share is the part of an eviction that is expected in one folder. Its lists are sorted, and have the paths that were evicted.
 type share struct {
 	evictedCheck
-	whole      bool          // no other folder has a share
-	files      []folder.File // also those that are not expected at present, such as restored ones
-	away       []folder.File // of the whole eviction
-	expected   []folder.File
-	edits      []folder.File
-	superseded []folder.File // of the whole eviction
+	whole    bool          // no other folder has a share
+	files    []folder.File // also those that are not expected at present, such as restored ones
+	away     []folder.File // of the whole eviction
+	expected []folder.File
+	edits    []folder.File
 	// missing and dismissed are as the last check left them.
 	missing, dismissed []folder.File
 }
@@ -49,7 +48,7 @@ func (s *share) load(tx store.Reader) error {
 	if err != nil {
 		return err
 	}
-	released := slices.Concat(all.Away, all.Superseded, all.Restored)
+	released := slices.Concat(all.Away, all.Restored)
 	folder.Sort(released)
 	if s.whole {
 		s.files = released
@@ -60,7 +59,7 @@ func (s *share) load(tx store.Reader) error {
 	if err != nil {
 		return err
 	}
-	s.away, s.superseded = all.Away, all.Superseded
+	s.away = all.Away
 	s.expected = without(s.files, func(f folder.File) bool { return !identifiable(f) && !anonymous(f) || !folder.Contains(s.away, f) })
 	if s.expected, err = s.notEvictedBy(tx, s.expected, onward); err != nil || len(s.edits) == 0 {
 		return err
@@ -72,7 +71,7 @@ func (s *share) load(tx store.Reader) error {
 // notEvictedBy returns those of the files that none of the later evictions in a list has released.
 func (s *share) notEvictedBy(tx store.Reader, files []folder.File, list []eviction) ([]folder.File, error) {
 	left, err := filesOfEvictions(tx, slices.DeleteFunc(slices.Clone(list), func(o eviction) bool { return o.jobNo <= s.jobNo }))
-	return withoutContentOf(files, left.notRestored()), err
+	return withoutContentOf(files, left.Away), err
 }
 
 // notEvictedFromDaemon is notEvictedBy for all folders of the share's daemon.

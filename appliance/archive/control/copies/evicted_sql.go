@@ -19,30 +19,15 @@ func scanEviction(row *store.Row) (e eviction, err error) {
 }
 
 func selectEvictions(tx store.Reader) ([]eviction, error) {
-	list, err := store.All(tx, scanEviction, sqlEvictions)
-	if err != nil {
-		return nil, err
-	}
-	removals, err := Removals(tx)
-	return withRemovals(list, removals), err
+	return store.All(tx, scanEviction, sqlEvictions)
 }
 
 func selectEvictionsFrom(tx store.Reader, source place) ([]eviction, error) {
-	list, err := store.All(tx, scanEviction, sqlEvictions+` AND f.daemon_no = ? AND f.resource_id = ?`, source.daemonNo, source.resource)
-	if err != nil {
-		return nil, err
-	}
-	removals, err := selectRemovalsFrom(tx, source)
-	return withRemovals(list, removals), err
+	return store.All(tx, scanEviction, sqlEvictions+` AND f.daemon_no = ? AND f.resource_id = ?`, source.daemonNo, source.resource)
 }
 
 func selectEvictionsNamed(tx store.Reader, name string) ([]eviction, error) {
-	list, err := store.All(tx, scanEviction, sqlEvictions+` AND j.title = ?`, name)
-	if err != nil {
-		return nil, err
-	}
-	removals, err := selectRemovalsNamed(tx, name)
-	return withRemovals(list, removals), err
+	return store.All(tx, scanEviction, sqlEvictions+` AND j.title = ?`, name)
 }
 
 // selectRestoredAfter reads the evicted files that later transfers have brought back to the folder of an eviction.
@@ -52,14 +37,6 @@ func selectRestoredAfter(tx store.Reader, e eviction) ([]folder.File, error) {
 		e.source.daemonNo, e.source.resource, e.jobNo)
 }
 
-// selectSupersededAfter reads the evicted files that later refreshes have replaced or removed with a user's approval.
-func selectSupersededAfter(tx store.Reader, e eviction) ([]folder.File, error) {
-	return queryEvicted(tx, `SELECT s.files FROM archive_superseded_files s CROSS JOIN archive_jobs j USING (job_no)
-			CROSS JOIN archive_evidence e ON e.job_no = j.job_no AND e.step = ?
-		WHERE s.name = ? AND s.job_no > ? AND NOT j.`+jobsql.Cancelled+` AND NOT `+jobsql.Undone,
-		int32(pb.JobStep_JOB_STEP_COMMIT), e.name, e.jobNo)
-}
-
 // StoreSuperseded stores one of the EvictedParts that an approved refresh replaces or removes. The first replaces what an earlier
 // preflight of the job has stored.
 func StoreSuperseded(tx *store.Tx, jobNo int64, part int, name string, files []folder.File) error {
@@ -67,18 +44,6 @@ func StoreSuperseded(tx *store.Tx, jobNo int64, part int, name string, files []f
 		return err
 	}
 	return exec(tx, `INSERT INTO archive_superseded_files (job_no, part, name, files) VALUES (?, ?, ?, ?)`, jobNo, part, name, folder.Encode(files))
-}
-
-func selectSupersedes(tx store.Reader, jobNo int64) (found bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_superseded_files WHERE job_no = ?)`, jobNo).Scan(&found)
-	return found, err
-}
-
-// renewSupersededEvictions has the evictions from the folders of a name checked again, since a job may have superseded some of their
-// files, or undone that.
-func renewSupersededEvictions(tx *store.Tx, name string) error {
-	return exec(tx, `UPDATE archive_comparisons AS c SET copy_state = '' WHERE EXISTS (SELECT 1 FROM archive_superseded_files WHERE name = ?1)
-		AND job_no <> 0 AND EXISTS (SELECT 1 FROM archive_jobs j WHERE j.job_no = c.job_no AND j.title = ?1)`, name)
 }
 
 // placeRestored gives the files that a transfer has stored to the folder that it has committed. Until then they count for none.
@@ -113,5 +78,5 @@ func selectLackingEvictions(tx store.Reader) ([]string, error) {
 		err = row.Scan(&key)
 		return key, err
 	}, `SELECT DISTINCT g.content FROM archive_given_up g CROSS JOIN archive_comparisons c USING (content, job_no)
-		CROSS JOIN archive_jobs j USING (job_no) WHERE c.behind_since IS NOT NULL AND `+sqlReleased)
+		CROSS JOIN archive_jobs j USING (job_no) WHERE c.behind_since IS NOT NULL AND `+sqlReleased+` AND NOT `+sqlIntoBackup)
 }

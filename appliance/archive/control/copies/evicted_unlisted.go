@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -16,12 +15,11 @@ import (
 )
 
 // Release 0.3.0 stored only the fingerprint of an evicted folder, which its copy loses with the first new file. A tree with that
-// fingerprint has exactly the evicted files, so their list is taken from the copy: as it is, or as it was at the eviction.
+// fingerprint has exactly the evicted files, so their list is taken from the copy while it has that.
 
 // unlistedEviction is an eviction of a folder without a list of its files.
 type unlistedEviction struct {
 	jobNo, sourceNo, keeperNo int64
-	at                        time.Time
 	inTrash                   bool
 	def                       *pb.JobDefinition
 }
@@ -46,29 +44,18 @@ func (c *comparer) listPastEvictions(ctx context.Context) (left int, err error) 
 
 func (c *comparer) listEviction(ctx context.Context, e *unlistedEviction) error {
 	var keeper archive.DaemonRef
-	var online, able bool
+	var online bool
 	if err := c.store.View(ctx, func(tx store.Reader) (err error) {
-		if keeper, online, err = selectOnline(tx, e.keeperNo); err == nil {
-			able, err = hasCapability(tx, e.keeperNo, archive.CapVersions)
-		}
+		keeper, online, err = selectOnline(tx, e.keeperNo)
 		return err
-	}); err != nil {
+	}); err != nil || !online {
+		return firstError(err, errOffline)
+	}
+	files, err := c.releasedFiles(ctx, e, keeper, e.def.GetEviction().GetTargetCommit().GetResource().GetResourceId())
+	if err != nil || len(files) == 0 {
 		return err
 	}
-	if !online || !able { // it registers again after an upgrade
-		return errOffline
-	}
-	kept := e.def.GetEviction().GetTargetCommit().GetResource().GetResourceId()
-	for _, id := range []string{kept, archive.AsOf(kept, e.at)} {
-		files, err := c.releasedFiles(ctx, e, keeper, id)
-		if err != nil {
-			return err
-		}
-		if len(files) > 0 {
-			return c.storeReleased(ctx, e, files)
-		}
-	}
-	return nil
+	return c.storeReleased(ctx, e, files)
 }
 
 // releasedFiles reads a tree, and returns nothing unless it is the one that was evicted.

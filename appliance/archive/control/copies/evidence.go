@@ -3,7 +3,6 @@ package copies
 import (
 	"cmp"
 	"math"
-	"path"
 	"strings"
 
 	"signalbox/appliance/archive"
@@ -19,9 +18,6 @@ func (s *Service) OnEvidence(tx *store.Tx, jobNo int64, step pb.JobStep) error {
 
 // learn takes from a completed step what it says of copies. The inventory may be younger than a step that is not news.
 func (s *Service) learn(tx *store.Tx, d done, news bool) error {
-	if d.step == pb.JobStep_JOB_STEP_STAGE {
-		return noteReplaced(tx, d.jobNo)
-	}
 	if d.step < pb.JobStep_JOB_STEP_VERIFY || d.step == pb.JobStep_JOB_STEP_PURGE {
 		return nil
 	}
@@ -39,16 +35,10 @@ func (s *Service) learn(tx *store.Tx, d done, news bool) error {
 	case pb.JobStep_JOB_STEP_COMMIT:
 		made := j.steps[d.step].GetCommit().GetResource()
 		at := place{j.targetNo, made.GetResourceId()}
-		if j.def.GetTree().GetRenameTo() != "" {
-			return s.learnRename(tx, j, source, at)
-		}
 		if err := putReading(tx, at, j.reading(made)); err != nil {
 			return err
 		}
 		if err := deleteSuperseded(tx, at); err != nil {
-			return err
-		}
-		if err := s.noteEmptied(tx, j, at); err != nil {
 			return err
 		}
 		if j.def.GetTree().GetRefresh() != nil { // it may have left the fingerprint as it was
@@ -62,13 +52,7 @@ func (s *Service) learn(tx *store.Tx, d done, news bool) error {
 			whole := j.def.GetTree().GetRefresh() == nil && j.present() == 0 && !fromMembers
 			if plain(made.GetIdentity()) {
 				whole = whole && !j.def.GetBaseline().GetBackendHasResource()
-				if err := cmp.Or(noteWholeJob(tx, at, j), renewComparisonsWith(tx, at), renewComparisonsOf(tx, at), learnRestored(tx, j.no, at)); err != nil {
-					return err
-				}
-				if err := noteSourceAttributes(tx, at, j.no); err != nil {
-					return err
-				}
-				if err := learnSuperseded(tx, j.no, source, made.GetIdentity().GetDisplayName()); err != nil {
+				if err := cmp.Or(noteWholeJob(tx, at, j), renewComparisonsWith(tx, at, whole), learnRestored(tx, j.no, at)); err != nil {
 					return err
 				}
 			}
@@ -95,15 +79,6 @@ func (s *Service) learn(tx *store.Tx, d done, news bool) error {
 		}
 	}
 	return s.outdate(tx, source)
-}
-
-func (s *Service) learnRename(tx *store.Tx, j *proven, from, to place) error {
-	dir := path.Join(j.def.GetDestination().GetContentRootId(), j.def.GetDestination().GetRelativeDir())
-	name := j.steps[pb.JobStep_JOB_STEP_COMMIT].GetCommit().GetResource().GetIdentity().GetDisplayName()
-	if err := moveFolder(tx, from, to, path.Join(dir, j.def.GetSource().GetIdentity().GetDisplayName()), path.Join(dir, name)); err != nil {
-		return err
-	}
-	return s.outdate(tx, to)
 }
 
 func (j *proven) present() uint32 {

@@ -63,14 +63,14 @@ func (c *Content) Relation(policyNo int64, from, to *Copy) *Relation {
 
 func (x *Copy) place() place { return place{x.DaemonNo, x.ResourceID} }
 
-// Under is the content with the copies that hold it by the patterns of a policy. One under another name is still to be renamed.
+// Under is the content with the copies that hold it by the patterns of a policy.
 func (c *Content) Under(policyNo int64) *Content {
-	return c.Own().with(func(r *Relation) bool { return (r.PolicyNo == policyNo || r.JobNo != 0) && !r.Renamed && r.counts() })
+	return c.Own().with(func(r *Relation) bool { return (r.PolicyNo == policyNo || r.JobNo != 0) && r.counts() })
 }
 
 // WithWholeCopies is the content with the copies that, by any comparison, lack nothing of it but system litter.
 func (c *Content) WithWholeCopies() *Content {
-	return c.Own().with(func(r *Relation) bool { return r.Ignored.Count == 0 && !r.Renamed && r.counts() })
+	return c.Own().with(func(r *Relation) bool { return r.Ignored.Count == 0 && r.counts() })
 }
 
 // Own is the content with only the copies of its own identity.
@@ -128,7 +128,7 @@ func (c *Content) asShown() *Content {
 	settled := view.Verdict == Safe || view.Verdict == Rotten
 	for _, r := range c.Relations {
 		said := slices.ContainsFunc(view.Behind, func(other *Relation) bool { return other.Copy == r.Copy && (other.follows() || !r.follows()) })
-		if r.JobNo == 0 && !r.Renamed && r.Lacking() > 0 && (r.Same > 0 && !settled || r.follows()) && view.listed(r.copied()) == nil && !said {
+		if r.JobNo == 0 && r.Lacking() > 0 && (r.Same > 0 && !settled || r.follows()) && view.listed(r.copied()) == nil && !said {
 			view.Behind = slices.DeleteFunc(view.Behind, func(other *Relation) bool { return other.Copy == r.Copy })
 			view.Behind = append(view.Behind, r)
 		}
@@ -179,7 +179,7 @@ func (r *Relation) absorbs() bool {
 	case r.Copy.Damaged > 0:
 		return false
 	case r.PolicyNo != 0 && r.Adopted:
-		return r.Conflicts.Count == 0
+		return true
 	}
 	return r.Others() == 0 && r.Lacking() == r.Missing.Count
 }

@@ -19,8 +19,7 @@ type Mirror struct {
 
 	Copy, Source Location
 
-	revision int64         // 0: it is not stored
-	doubtful []folder.File // see findDoubtful
+	revision int64 // 0: it is not stored
 }
 
 // FolderPath is where a resource lies: its root, its directory and its name.
@@ -35,22 +34,13 @@ func LoadMirror(tx store.Reader, sourceNo int64, of *pb.ResourceSummary, at Loca
 	if err != nil {
 		return nil, err
 	}
-	if err := addReinstated(tx, m, copyID); err != nil {
-		return nil, err
-	}
 	source := place{sourceNo, of.GetResource().GetResourceId()}
-	if m.Outdated, err = selectMirrorRestored(tx, m); err != nil {
-		return nil, err
-	}
-	if m.Deleted, err = selectApprovedRemovalFiles(tx, source); err != nil {
-		return nil, err
-	}
 	evictions, err := selectEvictionsFrom(tx, source)
 	if err != nil {
 		return nil, err
 	}
 	files, err := filesOfEvictions(tx, evictions)
-	m.Evicted, m.Restored = files.notRestored(), files.Restored
+	m.Evicted, m.Restored = files.Away, files.Restored
 	if err != nil || m.revision > 0 || copyID == "" {
 		return m, err
 	}
@@ -74,16 +64,10 @@ func HistoryOfCopy(tx store.Reader, at Location) (*folder.History, error) {
 	of := c.Source.Summary()
 	of.Resource.ResourceId = c.Source.ResourceID()
 	m, err := LoadMirror(tx, c.Source.DaemonNo, of, c.Copy, "")
-	if err != nil || m.Outdated || len(m.Evicted)+len(m.Restored) > 0 {
+	if err != nil || len(m.Evicted)+len(m.Restored) > 0 {
 		return nil, err
 	}
 	return &m.History, nil
-}
-
-// IsListed reports whether the inventory has a folder at the location.
-func (l Location) IsListed(tx store.Reader) (bool, error) {
-	_, listed, err := selectSummary(tx, l.place())
-	return listed, err
 }
 
 // DisksOf lists what a folder is stored on.

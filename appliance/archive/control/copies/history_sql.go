@@ -1,7 +1,6 @@
 package copies
 
 import (
-	"cmp"
 	"path"
 	"strings"
 
@@ -33,16 +32,6 @@ func BackupHistories(tx store.Reader, source Location) ([]*folder.History, error
 		return &folder.History{Mirrored: folder.ParsePathSet(paths)}, err
 	}, `SELECT m.paths FROM daemons d CROSS JOIN archive_mirrors m ON m.daemon_no = d.daemon_no
 		WHERE m.path = ? AND m.source_daemon_no = ? AND m.source_dir = ?`, source.Path, source.DaemonNo, path.Dir(source.Path))
-}
-
-// selectMirrorSources lists the folders that have written to a copy, as far as their places are known.
-func selectMirrorSources(tx store.Reader, at Location) ([]Location, error) {
-	return store.All(tx, func(row *store.Row) (source Location, err error) {
-		var dir string
-		err = row.Scan(&source.DaemonNo, &dir)
-		source.Path = path.Join(dir, path.Base(at.Path))
-		return source, err
-	}, `SELECT source_daemon_no, source_dir FROM archive_mirrors WHERE daemon_no = ? AND path = ? AND source_dir <> ''`, at.DaemonNo, at.Path)
 }
 
 func selectAnyMirror(tx store.Reader, at Location, sourceNo int64) (found bool, err error) {
@@ -122,32 +111,6 @@ func StoreEvicted(tx *store.Tx, jobNo int64, part int, daemonNo int64, resourceI
 		jobNo, part, daemonNo, resourceID, folder.Encode(files))
 }
 
-// moveFolder gives what is known of a copy to the name that a job has renamed it to.
-func moveFolder(tx *store.Tx, from, to place, fromPath, toPath string) error {
-	for _, s := range []struct {
-		query string
-		args  []any
-	}{
-		{`INSERT OR REPLACE INTO archive_copies (daemon_no, resource_id, whole_at, verified_job_no, origin_daemon_no, origin_resource, linked,
-				source_attributes)
-			SELECT daemon_no, ?, whole_at, verified_job_no, origin_daemon_no, origin_resource, linked, source_attributes FROM archive_copies
-			WHERE daemon_no = ? AND resource_id = ?`, []any{to.resource, from.daemonNo, from.resource}},
-		{`UPDATE OR REPLACE archive_mirrors SET path = ? WHERE daemon_no = ? AND path = ?`, []any{toPath, from.daemonNo, fromPath}},
-		{`UPDATE OR REPLACE archive_restored_mirrors SET path = ? WHERE daemon_no = ? AND path = ?`, []any{toPath, from.daemonNo, fromPath}},
-		{`UPDATE archive_evicted_checks SET resource_id = ? WHERE daemon_no = ? AND resource_id = ?`, []any{to.resource, from.daemonNo, from.resource}},
-		{`UPDATE archive_held_versions SET resource_id = ? WHERE daemon_no = ? AND resource_id = ?`, []any{to.resource, from.daemonNo, from.resource}},
-		{`INSERT OR IGNORE INTO archive_mixed_copies (daemon_no, path, sources) SELECT daemon_no, ?, sources FROM archive_mixed_copies
-			WHERE daemon_no = ? AND path = ?`, []any{toPath, from.daemonNo, fromPath}},
-		{`DELETE FROM archive_comparisons WHERE copy_daemon_no = ? AND copy_resource_id = ?`, []any{from.daemonNo, from.resource}},
-		{`DELETE FROM archive_copies WHERE daemon_no = ? AND resource_id = ?`, []any{from.daemonNo, from.resource}},
-	} {
-		if err := exec(tx, s.query, s.args...); err != nil {
-			return err
-		}
-	}
-	return markGone(tx, from)
-}
-
 // noteWhole notes the latest reading that covers all files of a folder as it is listed.
 func noteWhole(tx *store.Tx, p place, key string, files uint32) error {
 	const latest = `max(iif(verified_key = ?3 AND verified_files >= ?4, verified_at, 0), iif(report_key = ?3, coalesce(scrubbed_at, 0), 0))`
@@ -161,18 +124,4 @@ func noteWholeJob(tx *store.Tx, p place, j *proven) error {
 	return exec(tx, `UPDATE archive_copies SET whole_at = ? WHERE daemon_no = ? AND resource_id = ?
 		AND (? OR EXISTS (SELECT 1 FROM archive_previews WHERE job_no = ? AND summary ->> 'reads_all'))`,
 		j.verifiedAt, p.daemonNo, p.resource, !j.def.GetBaseline().GetBackendHasResource() && j.def.GetTree() != nil, j.no)
-}
-
-// selectKeeper completes a keeper, and returns the daemon that it is a copy of; 0 if none is known.
-func selectKeeper(tx store.Reader, k *Keeper) (sourceNo int64, err error) {
-	var policySource int64
-	err = tx.QueryRow(`SELECT coalesce((SELECT daemon_no FROM archive_comparisons c WHERE copy_daemon_no = ?1 AND copy_resource_id = ?4 AND policy_no <> 0
-				AND difference ->> 'adopted'
-				ORDER BY (SELECT min(m.rowid) FROM archive_mirrors m WHERE m.daemon_no = ?1 AND m.path = ?2 AND m.source_daemon_no = c.daemon_no)
-					NULLS LAST, compared_at DESC LIMIT 1), 0),
-			coalesce((SELECT source_daemon_no FROM archive_mirrors WHERE daemon_no = ?1 AND path = ?2 ORDER BY rowid DESC LIMIT 1), 0),
-			EXISTS (SELECT 1 FROM daemon_capabilities WHERE daemon_no = ?1 AND name = ?3)`,
-		k.Daemon.No, FolderPath(k.Summary), archive.CapVersions, k.ResourceID()).Scan(&policySource, &sourceNo, &k.KeepsVersions)
-	k.ofPolicy = policySource != 0
-	return cmp.Or(policySource, sourceNo), err
 }

@@ -44,6 +44,7 @@ type snapshot struct {
 	maxAge   time.Duration
 	all      []*Content
 	machines []*Machine
+	backups  backupList
 }
 
 // keepSnapshot is how long further pages are cut from what was read for a first one.
@@ -102,7 +103,7 @@ func (s *Service) List(ctx context.Context, f Filter, cursor string, limit int) 
 		}
 	}
 	for _, m := range snap.machines {
-		if involved[m.No] && !m.Away.Excused(snap.at) && (!m.Online || m.Problem != "" || m.ListedAt.IsZero()) {
+		if involved[m.No] && !m.onlyBackups && !m.Away.Excused(snap.at) && (!m.Online || m.Problem != "" || m.ListedAt.IsZero()) {
 			p.Unasked = append(p.Unasked, m)
 		}
 	}
@@ -131,7 +132,11 @@ func (s *Service) snapshot(ctx context.Context, maxAge time.Duration, further bo
 	if further && snap != nil && snap.maxAge == maxAge && now.Sub(snap.at).Abs() < keepSnapshot {
 		return snap, nil
 	}
-	snap = &snapshot{at: now, maxAge: maxAge}
+	backups, err := s.o.Backups().Judged(ctx)
+	if err != nil {
+		return nil, err
+	}
+	snap = &snapshot{at: now, maxAge: maxAge, backups: backups}
 	return snap, s.store.View(ctx, func(tx store.Reader) (err error) {
 		if snap.machines, err = selectMachines(tx); err != nil {
 			return err
@@ -140,22 +145,42 @@ func (s *Service) snapshot(ctx context.Context, maxAge time.Duration, further bo
 			if m.Unhashed, err = inventory.SelectUnhashed(tx, m.No); err != nil {
 				return err
 			}
+			if m.onlyBackups, err = ServesOnlyBackups(tx, m.No); err != nil {
+				return err
+			}
 			if m.Problem, err = selectListingProblem(tx, m.No); err != nil {
 				return err
 			}
 		}
 		snap.all, err = loadShown(tx, "", now, maxAge, snap.machines)
+		snap.all = snap.backups.judge(snap.all, snap.machines)
 		return err
 	})
 }
 
 // Show returns the content of a key. NotFound: no daemon has it.
 func (s *Service) Show(ctx context.Context, key string, maxAge time.Duration) (c *Content, err error) {
+	isBackedUp := false
 	err = s.store.View(ctx, func(tx store.Reader) (err error) {
 		c, err = s.find(tx, key, maxAge)
+		if err != nil {
+			return err
+		}
+		ends, err := s.o.Backups().Ends(tx)
+		isBackedUp = slices.ContainsFunc(c.Copies, backupList(ends).has)
 		return err
 	})
-	return c, err
+	if err != nil || !isBackedUp {
+		return c, err
+	}
+	snap, err := s.snapshot(ctx, s.maxAge(maxAge), false)
+	if err != nil {
+		return nil, err
+	}
+	if i := slices.IndexFunc(snap.all, func(shown *Content) bool { return shown.Key == key }); i >= 0 {
+		c = snap.all[i]
+	}
+	return c, nil
 }
 
 func (s *Service) find(tx store.Reader, key string, maxAge time.Duration) (*Content, error) {
@@ -174,18 +199,25 @@ func (s *Service) find(tx store.Reader, key string, maxAge time.Duration) (*Cont
 	return list[0], nil
 }
 
-// Rotten returns up to limit pieces of content with a rotten copy, the one found first at the beginning.
+// Rotten returns up to limit pieces of content with a rotten copy, the one found first at the beginning. It leaves out the folders of backups.
 func (s *Service) Rotten(ctx context.Context, limit int) (list []*Content, err error) {
 	err = s.store.View(ctx, func(tx store.Reader) error {
 		list = nil
-		keys, err := selectRotten(tx, limit)
+		backups, err := s.o.Backups().Ends(tx)
+		if err != nil {
+			return err
+		}
+		keys, err := selectRotten(tx)
 		for _, key := range keys {
 			c, err := byKey(tx, key, s.o.Clock.Now(), s.maxAge(0))
 			if err != nil {
 				return err
 			}
-			if c != nil {
+			if c != nil && slices.ContainsFunc(c.Copies, func(x *Copy) bool { return x.Damaged > 0 && !backupList(backups).has(x) }) {
 				list = append(list, c)
+			}
+			if len(list) == limit {
+				break
 			}
 		}
 		return err

@@ -13,7 +13,7 @@ func selectListingStates(tx store.Reader, attempts map[int64]listingAttempts) ([
 		return d, err
 	}, `SELECT daemon_no, id, coalesce((SELECT committed_at FROM daemon_views v WHERE v.daemon_no = d.daemon_no AND scope = ?),
 			(SELECT min(seen_at) FROM daemon_resources r WHERE r.daemon_no = d.daemon_no))
-		FROM daemons d WHERE online = 1 AND forgotten_at IS NULL
+		FROM daemons d WHERE online = 1 AND forgotten_at IS NULL AND NOT `+sqlOnlyBackups+`
 			AND NOT EXISTS (SELECT 1 FROM archive_alerts a WHERE cleared_at IS NULL AND kind IN (?, ?) AND a.daemon_no = d.daemon_no)`,
 		int32(pb.InventoryScope_INVENTORY_SCOPE_RESOURCES), string(archive.AlertTorrentClient), string(archive.AlertContentRoot))
 	if err != nil {

@@ -25,11 +25,11 @@ type Machine struct {
 
 	Away Away
 
-	joinedAt  time.Time
-	hardware  *pb.Hardware
-	apartFrom map[string]uuid.UUID // by root; as in Copy
-	free      map[string]*uint64   // by root
-	roots     map[string]*pb.StorageEntry
+	onlyBackups bool // as ServesOnlyBackups says; only in a Page
+	hardware    *pb.Hardware
+	apartFrom   map[string]uuid.UUID // by root; as in Copy
+	free        map[string]*uint64   // by root
+	roots       map[string]*pb.StorageEntry
 }
 
 // known is a row of archive_copies.

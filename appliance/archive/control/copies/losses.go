@@ -89,11 +89,10 @@ func laterVersionAt(tx store.Reader, a *absence) (daemonNo int64, err error) {
 			return 0, err
 		}
 	}
-	sources, err := selectMirrorSources(tx, Location{a.daemonNo, FolderPath(a.was)})
-	if err != nil || len(sources) != 1 {
+	source, err := selectOrigin(tx, a.place)
+	if err != nil {
 		return 0, err
 	}
-	source := sources[0].place()
 	absences, err := selectAbsences(tx, a.key)
 	if err != nil || slices.ContainsFunc(absences, func(b *absence) bool { return b.place == source }) {
 		return 0, err
@@ -163,4 +162,68 @@ func (s *Service) AfterRot(ctx context.Context, daemonNo int64, resourceID strin
 		return err
 	})
 	return name, sequel, err
+}
+
+// restorable returns, by key, a job that can restore content which has no intact copy outside a trash. only is a key, or "" for all.
+func restorable(tx store.Reader, only string) (map[string]uuid.UUID, error) {
+	trash, err := selectEvicted(tx, only)
+	if err != nil {
+		return nil, err
+	}
+	jobs := map[string]uuid.UUID{}
+	for _, t := range trash {
+		key := KeyOf(t.source.GetIdentity())
+		if t.ended || key == "" || jobs[key] != uuid.Nil {
+			continue
+		}
+		absences, err := selectAbsences(tx, key)
+		if err != nil {
+			return nil, err
+		}
+		if !slices.ContainsFunc(absences, func(a *absence) bool { return a.alert != "" }) {
+			continue
+		}
+		left, err := remainsOf(tx, key, absences)
+		if err != nil {
+			return nil, err
+		}
+		if len(left.intactAt) == 0 {
+			jobs[key] = t.job
+		}
+	}
+	return jobs, nil
+}
+
+// LossSettles is how long policies get to judge a loss, so that one message can tell of both.
+const LossSettles = 30 * time.Second
+
+// GoneSince counts what a root, or with "" a whole daemon, has been found to lack since a time, and still does. It is not known before
+// the daemon has listed its content and checked its disk, nor before LossSettles has passed.
+func (s *Service) GoneSince(ctx context.Context, daemonNo int64, root string, since time.Time) (n int, known bool, err error) {
+	err = s.store.View(ctx, func(tx store.Reader) (err error) {
+		if known, err = ServesOnlyBackups(tx, daemonNo); err != nil || known {
+			return err
+		}
+		if known, err = isListedAfter(tx, daemonNo, since); err != nil || !known {
+			return err
+		}
+		var isAwaited bool
+		if n, isAwaited, err = selectDroppedSince(tx, daemonNo, since); err != nil {
+			return err
+		}
+		known = !isAwaited
+		absences, err := selectAbsencesOf(tx, daemonNo)
+		for _, a := range absences {
+			switch {
+			case a.since.Before(since) || root != "" && a.was.GetContentRootId() != root:
+			case a.state == gone:
+				n++
+				known = known && tx.Now().Sub(a.since).Abs() >= LossSettles
+			case a.due == dueNow:
+				known = false
+			}
+		}
+		return err
+	})
+	return n, known, err
 }

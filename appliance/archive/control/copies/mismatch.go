@@ -2,7 +2,6 @@ package copies
 
 import (
 	"github.com/google/uuid"
-	"google.golang.org/protobuf/proto"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -55,19 +54,15 @@ func foundMismatch(step pb.JobStep, failure *pb.ErrorDetail) bool {
 func (j *proven) suspect(step pb.JobStep) (daemonNo int64, r *pb.ResourceRef) {
 	source, kept := j.def.GetSource(), j.def.GetEviction().GetTargetCommit().GetResource()
 	verify := step == pb.JobStep_JOB_STEP_VERIFY
-	if id, at := archive.ParseAsOf(source.GetResourceId()); at.Equal(archive.Latest) { // it has no old version that could be at fault
-		source = proto.CloneOf(source)
-		source.ResourceId = id
-	}
 	switch {
 	case verify && kept != nil:
 		return j.targetNo, kept
 	case step == pb.JobStep_JOB_STEP_RELEASE,
-		step == pb.JobStep_JOB_STEP_STAGE && plain(source.GetIdentity()) && !archive.IsAsOf(source.GetResourceId()),
+		step == pb.JobStep_JOB_STEP_STAGE && plain(source.GetIdentity()),
 		verify && j.def.GetOperation() == pb.JobOperation_JOB_OPERATION_ADOPT,
 		// Files are sent as they are, and only the target compares them with the torrent, their digests, or what a mend needs.
-		verify && !archive.IsAsOf(source.GetResourceId()),
-		step == pb.JobStep_JOB_STEP_MATERIALIZE && plain(source.GetIdentity()) && !archive.IsAsOf(source.GetResourceId()),
+		verify,
+		step == pb.JobStep_JOB_STEP_MATERIALIZE && plain(source.GetIdentity()),
 		step == pb.JobStep_JOB_STEP_MATERIALIZE && len(j.def.GetTree().GetRefresh().GetMends()) > 0:
 		return j.sourceNo, source
 	}

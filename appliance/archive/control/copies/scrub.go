@@ -84,10 +84,18 @@ func (s *Service) take(tx *store.Tx, d archive.DaemonRef, r *pb.CopyReport) erro
 	if ended {
 		tx.AfterCommit(func() { s.o.Scrubbed(r) })
 	}
-	if worse {
-		return s.o.OnRot(tx, d, r)
+	if !worse {
+		return nil
 	}
-	return nil
+	summary, _, err := selectSummary(tx, at)
+	if err != nil {
+		return err
+	}
+	if is, err := s.ofBackup(tx)(d.No, summary); err != nil || !is {
+		return cmp.Or(err, s.o.OnRot(tx, d, r))
+	}
+	_, _, err = s.o.Backups().ScrubAt(tx, d.No)
+	return err
 }
 
 // takeGone follows a scrub that did not find its copy. One that left the inventory earlier was judged then, and asking again
@@ -142,18 +150,6 @@ func (s *Service) Scrub(ctx context.Context, key string, daemon uuid.UUID) (orde
 	return ordered, err
 }
 
-// Verify has a daemon read copies back at once, without a user's request.
-func (s *Service) Verify(ctx context.Context, d archive.DaemonRef, resourceIDs []string) error {
-	return s.store.Update(ctx, "verify copies", func(tx *store.Tx) error {
-		for some := range slices.Chunk(resourceIDs, perCommand) {
-			if err := s.order(tx, d, some, true); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-}
-
 // hashingCopies are the copies that are not listed until they are hashed. Their daemons can scrub them all the same, and
 // are asked until they list them, so that the results can be shown.
 func (s *Service) hashingCopies(tx *store.Tx, c *Content) (list []*Copy, err error) {
@@ -179,7 +175,7 @@ type Sweep struct {
 }
 
 // ScrubAll has every copy read back that one daemon lists, or for uuid.Nil any that is able and online: at once, or else in
-// the hours of scrubs. The errors are those of Scrub.
+// the hours of scrubs. A backup counts as one copy, and is read at once. The errors are those of Scrub.
 func (s *Service) ScrubAll(ctx context.Context, daemon uuid.UUID, atOnce bool) (sweeps []Sweep, err error) {
 	snap, err := s.snapshot(ctx, DefaultMaxAge, false)
 	if err != nil {
@@ -194,7 +190,7 @@ func (s *Service) ScrubAll(ctx context.Context, daemon uuid.UUID, atOnce bool) (
 		}
 		for _, x := range c.Copies {
 			// What is still arriving, or cannot be read at all, has nothing to be held against.
-			if x.Summary.GetContentRootId() != "" && (x.Complete || x.Report != nil || settled(x.Summary) && !x.Verifying) {
+			if x.Summary.GetContentRootId() != "" && !snap.backups.has(x) && (x.Complete || x.Report != nil || settled(x.Summary) && !x.Verifying) {
 				ids[x.DaemonNo] = append(ids[x.DaemonNo], x.ResourceID)
 				bytes[x.DaemonNo] += x.Summary.GetSelectedBytes()
 			}
@@ -225,7 +221,11 @@ func (s *Service) ScrubAll(ctx context.Context, daemon uuid.UUID, atOnce bool) (
 					return err
 				}
 				u.Named = slices.DeleteFunc(u.Named, func(r *pb.ResourceSummary) bool { return slices.Contains(ids[m.No], r.GetResource().GetResourceId()) })
-				sweep.Copies, sweep.Bytes, sweep.Unhashed = len(ids[m.No]), bytes[m.No], u.Count()
+				u.Named = slices.DeleteFunc(u.Named, func(r *pb.ResourceSummary) bool { return snap.backups.has(&Copy{DaemonNo: m.No, Summary: r}) })
+				if sweep.Copies, sweep.Bytes, err = s.o.Backups().ScrubAt(tx, m.No); err != nil {
+					return err
+				}
+				sweep.Copies, sweep.Bytes, sweep.Unhashed = sweep.Copies+len(ids[m.No]), sweep.Bytes+bytes[m.No], u.Count()
 			}
 			if sweeps = append(sweeps, sweep); refusal != nil {
 				refusal = sweep.Refusal
@@ -251,12 +251,6 @@ func (s *Service) order(tx *store.Tx, d archive.DaemonRef, ids []string, atOnce 
 
 func (s *Service) enqueue(tx *store.Tx, d archive.DaemonRef, order *pb.ScrubCopies) error {
 	_, err := s.o.Commands.Enqueue(tx, command.New{Daemon: d, Command: &pb.Command{Operation: &pb.Command_ScrubCopies{ScrubCopies: order}}})
-	return err
-}
-
-// ExpireVersions sends a daemon with archive.CapVersions the order.
-func (s *Service) ExpireVersions(tx *store.Tx, d archive.DaemonRef, order *pb.ExpireVersions) error {
-	_, err := s.o.Commands.Enqueue(tx, command.New{Daemon: d, Command: &pb.Command{Operation: &pb.Command_ExpireVersions{ExpireVersions: order}}})
 	return err
 }
 

@@ -30,6 +30,8 @@ type Options struct {
 	Settings  Settings
 	Inventory *inventory.Inventory
 	Commands  *command.Queue
+	// Backups returns a service that is made after this one.
+	Backups func() Backups
 	// ListEvery is the age at which an inventory is renewed.
 	ListEvery time.Duration
 	// Fence refuses the write of a link that no longer owns its generation.
@@ -61,7 +63,6 @@ type Service struct {
 	comparing chan struct{}             // held while folders are compared
 	fetches   map[place]listingAttempts // under comparing: of trees that daemons could not give
 	searches  map[place]*search         // under comparing: those that need another pass
-	moved     movedSearch               // under comparing
 	unlisted  []*unlistedEviction       // under comparing: those that are still to be tried
 }
 

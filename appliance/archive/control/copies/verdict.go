@@ -121,12 +121,13 @@ func pair(copies []*Copy, i, j int) Pair {
 	a, b := copies[i], copies[j]
 	p := Pair{A: i, B: j, Bytes: Unknown, Disk: sameDisk(a, b)}
 	switch {
-	case a.madeFrom(b) && a.linked, b.madeFrom(a) && b.linked, a.linked && b.linked && a.origin == b.origin:
+	case a.MadeFrom(b) && a.linked, b.MadeFrom(a) && b.linked, a.linked && b.linked && a.origin == b.origin:
 		p.Bytes, p.Disk = Yes, Yes
-	case a.madeFrom(b), b.madeFrom(a), p.Disk == No:
+	case a.MadeFrom(b), b.MadeFrom(a), p.Disk == No:
 		p.Bytes = No
 	}
 	return p
 }
 
-func (x *Copy) madeFrom(other *Copy) bool { return x.origin == place{other.DaemonNo, other.ResourceID} }
+// MadeFrom reports a copy that a transfer has made from the other.
+func (x *Copy) MadeFrom(other *Copy) bool { return x.origin == place{other.DaemonNo, other.ResourceID} }

@@ -141,13 +141,13 @@ func (i *Inventory) OnRegister(tx *store.Tx, link archive.Link) error {
 
 // Reread asks anew for what is stored of a daemon that came with another or an older database (archive 4.6): its
 // resources and its storage, as far as a full view of them was ever stored. Trees are fetched when they are needed.
-func (i *Inventory) Reread(tx *store.Tx, daemon archive.DaemonRef) error {
+func (i *Inventory) Reread(tx *store.Tx, daemon archive.DaemonRef, withResources bool) error {
 	views, err := selectViews(tx, daemon.No)
 	if err != nil {
 		return err
 	}
 	for _, v := range views {
-		if v.Scope != pb.InventoryScope_INVENTORY_SCOPE_RESOURCES && v.Scope != pb.InventoryScope_INVENTORY_SCOPE_STORAGE {
+		if (v.Scope != pb.InventoryScope_INVENTORY_SCOPE_RESOURCES || !withResources) && v.Scope != pb.InventoryScope_INVENTORY_SCOPE_STORAGE {
 			continue
 		}
 		_, err := i.Ask(tx, daemon, &pb.InventoryQuery{Scope: v.Scope}, pb.InventoryPurpose_INVENTORY_PURPOSE_RECONCILIATION)

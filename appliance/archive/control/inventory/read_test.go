@@ -158,7 +158,7 @@ func TestReread(t *testing.T) {
 	d := r.daemon("nas")
 	reread := func() []*pb.Command {
 		t.Helper()
-		if err := r.db.Update(ctx, "reread", func(tx *store.Tx) error { return r.inv.Reread(tx, d.link.Daemon) }); err != nil {
+		if err := r.db.Update(ctx, "reread", func(tx *store.Tx) error { return r.inv.Reread(tx, d.link.Daemon, true) }); err != nil {
 			t.Fatal(err)
 		}
 		return d.take()

@@ -1,9 +1,7 @@
 package policy
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -114,18 +112,13 @@ func (a attempt) ofOtherSelection(c *copies.Content) bool {
 	return x != nil && backend.SelectionToken(x.Summary) != a.selection
 }
 
-// outdated reports an attempt that was made with other ignore patterns, or without refreshing, library links or a loss of
-// attributes, which the rule has allowed since.
+// outdated reports an attempt that was made with other ignore patterns, or without library links or a loss of attributes,
+// which the rule has allowed since.
 func (pl *planner) outdated(a attempt) bool {
 	if g := pl.p.Rule.GiveUp; a.operation == evict && a.state == batch.Failed {
 		return g != nil && (g.AllowLibraryLinks && !a.allowsLinks || g.AllowAttributeLoss && !a.allowsLoss)
 	}
-	if !a.addOnly || !pl.p.Rule.Refresh {
-		return a.otherPatterns
-	}
-	// From the source, such a rule only adds while a refresh is held.
-	holdIsOver := a.sourceNo == pl.machine(pl.p.Rule.Source).No && len(pl.awaitingApproval(sourceResource{pl.p.No, a.resourceID})) == 0
-	return a.otherPatterns || holdIsOver || !a.endedAt.After(pl.p.UpdatedAt)
+	return a.otherPatterns
 }
 
 // lastTrouble is what went wrong last, for as long as nothing has gone right since: a new try does not end the alarm.
@@ -158,41 +151,16 @@ func (pl *planner) trouble(c *copies.Content) string {
 	return fmt.Sprintf("its %s cannot start: %s", archive.Word(a.operation), a.detail)
 }
 
-// markOverwritten goes by the folders at the targets, so it also covers the attempts of a source that is gone or has another name.
-func (w *world) markOverwritten() {
-	type kept struct {
-		policyNo int64
-		at       spot
-	}
-	byCopy := map[kept][]*attempt{}
-	for _, list := range w.attempts {
-		for i := range list {
-			a := &list[i]
-			if commit := w.commits.OfJob(a.jobNo); commit != nil && a.operation == transfer && isFolderKey(a.key) {
-				k := kept{a.policyNo, spot{a.targetNo, commit.Copy.GetResourceId()}}
-				byCopy[k] = append(byCopy[k], a)
-			}
-		}
-	}
-	for _, list := range byCopy {
-		slices.SortFunc(list, func(a, b *attempt) int { return cmp.Compare(b.jobNo, a.jobNo) })
-		for i := 1; i < len(list); i++ {
-			list[i].overwritten = list[i-1].overwritten || list[i].key != list[0].key
-		}
-	}
-}
-
 // held says what earlier attempts have against another; targetNo 0 stands for any.
 func (pl *planner) held(c *copies.Content, operation pb.JobOperation, targetNo int64) (outcome, bool) {
 	var last attempt
-	n, failures, drifted := 0, 0, pl.drifted(c, targetNo) != nil
+	n, failures := 0, 0
 	for _, a := range pl.attempts[c.Key] {
 		switch {
 		case a.operation != operation || a.endedAt.IsZero():
-		case a.state == batch.Done && a.targetNo == targetNo && (a.key != c.Key || a.deferred || a.forAttributes || drifted): // the folder has moved on since
+		case a.state == batch.Done && a.targetNo == targetNo && (a.key != c.Key || a.deferred): // the folder has moved on since
 			n, failures = 0, 0
-		case a.key != c.Key, a.overwritten:
-		case a.state == batch.Done && pl.commits.RenamedSince(a.jobNo): // and the folder has its old name again
+		case a.key != c.Key:
 		case a.restored: // see restoredSources
 		case a.state == batch.Cancelled: // also that of another policy: it is the deed that was not wanted
 			o := waitf("a user has cancelled or undone its %s; "+term.RetryPolicy+" allows it again", archive.Word(operation))
@@ -205,7 +173,7 @@ func (pl *planner) held(c *copies.Content, operation pb.JobOperation, targetNo i
 			}
 		}
 	}
-	if n == 0 || pl.displaced(c, last) {
+	if n == 0 {
 		return outcome{}, false
 	}
 	o := problemf("its last %s failed: %s", archive.Word(operation), last.detail)

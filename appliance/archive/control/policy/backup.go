@@ -4,16 +4,15 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/google/uuid"
 
 	"signalbox/appliance/archive"
-	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/backups"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 
@@ -29,20 +28,27 @@ func (r *Rule) chosen() batch.Selection {
 	return s
 }
 
-// inheritBackup keeps a changed policy a backup for as long as it copies between the same two places, and evicts nothing.
-func (r *Rule) inheritBackup(old *Rule) {
-	if r.Backup == nil && r.Source == old.Source && slices.Equal(r.On, old.On) && len(r.To) == 0 && r.GiveUp == nil {
-		r.Backup = old.Backup
+// inheritBackup refuses a change after which a policy of `folders add` would no longer write the backup that has its history.
+func (r *Rule) inheritBackup(old *Rule) error {
+	if r.Backup != nil || old.Backup == nil {
+		return nil
 	}
-}
-
-// sees reports whether a policy takes notice of a root. A backup is a whole tree, so an equal folder in another tree is no copy for it.
-func (r *Rule) sees(daemon uuid.UUID, root string) bool {
-	return r.Backup == nil || daemon == r.Source || r.On[0] == Place{Daemon: daemon, Root: root}
-}
-
-func (r *Rule) seesCopy(x *copies.Copy) bool {
-	return r.sees(x.DaemonID, x.Summary.GetContentRootId())
+	const fixed = "cannot be changed in a backup that `signalbox folders add` has made; "
+	switch r.Backup = old.Backup; {
+	case r.Source != old.Source:
+		return fault.Field("source", fixed+"add the other directory with that command")
+	case !slices.Equal(r.On, old.On):
+		return fault.Field("on", fixed+"add another destination with that command")
+	case len(r.To) > 0:
+		return fault.Field("to", fixed+"add another destination with that command")
+	case r.Copies != old.Copies:
+		return fault.Field("copies", fixed+"add another destination with that command")
+	case r.GiveUp != nil:
+		return fault.Field("give_up", fixed+"evict with a policy of its own")
+	case !r.Refresh:
+		return fault.Field("refresh", fixed+"to stop it, disable the policy")
+	}
+	return nil
 }
 
 // servesBackup reports a daemon that was allowed for a backup alone, so that no other policy may pick it unasked.
@@ -50,39 +56,6 @@ func (w *world) servesBackup(daemon uuid.UUID) bool {
 	return slices.ContainsFunc(w.policies, func(p *Policy) bool {
 		return p.Rule.Backup != nil && (p.Rule.Source == daemon || p.Rule.names(daemon))
 	})
-}
-
-// within is the world as a policy sees it. Its members and holds are still those of w.
-func (w *world) within(p *Policy) *world {
-	if p.Rule.Backup == nil {
-		return w
-	}
-	hidden := func(daemonNo int64, root string) bool {
-		m := w.machines[daemonNo]
-		return m == nil || !p.Rule.sees(m.ID, root)
-	}
-	view := *w
-	view.contents, view.places = copies.Among(w.contents, p.Rule.seesCopy), nil
-	view.indexFolders(w.folders.all)
-	view.unhashed = maps.Clone(w.unhashed)
-	for no, u := range w.unhashed {
-		u.Named = slices.DeleteFunc(slices.Clone(u.Named), func(r *pb.ResourceSummary) bool { return hidden(no, r.GetContentRootId()) })
-		view.unhashed[no] = u
-	}
-	view.absent = filtered(w.absent, func(a copies.Absence) bool { return hidden(a.DaemonNo, a.Root) })
-	view.attempts = filtered(w.attempts, func(a attempt) bool { return a.policyNo != p.No })
-	return &view
-}
-
-// filtered is a copy of the lists without the entries to drop, and without the lists that are then empty.
-func filtered[T any](all map[string][]T, drop func(T) bool) map[string][]T {
-	kept := map[string][]T{}
-	for key, list := range all {
-		if list = slices.DeleteFunc(slices.Clone(list), drop); len(list) > 0 {
-			kept[key] = list
-		}
-	}
-	return kept
 }
 
 // CheckBackup refuses a backup that would copy a destination, or the working files of another backup. Conflict names the other directory.

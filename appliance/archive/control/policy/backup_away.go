@@ -22,7 +22,7 @@ func CheckMaxAway(d time.Duration) error {
 }
 
 func (w *world) backupsTo(to archive.Directory) []*Policy {
-	return slices.DeleteFunc(w.backups(), func(p *Policy) bool { return p.Rule.Backup.To != to })
+	return slices.DeleteFunc(w.ofDirectories(), func(p *Policy) bool { return p.Rule.Backup.To != to })
 }
 
 // maxAway is the shortest time that the backups to a destination let it be away; 0 if there are none.

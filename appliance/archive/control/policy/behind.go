@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/store"
 )
@@ -135,10 +136,23 @@ func (s *Service) HasOverdue(ctx context.Context, p *Policy) (some bool, err err
 // MaxUnchecked is how long the source's content may go unlisted before its backup is too old. It spans a weekend.
 func (r *Rule) MaxUnchecked() time.Duration { return max(3*day, 2*r.Every) }
 
-// LastListed says, by number, when each daemon last listed its content.
-func (s *Service) LastListed(ctx context.Context) (all map[int64]time.Time, err error) {
-	err = s.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		all, err = selectListed(tx)
+// LastChecked says, by number, when each policy last read all that it keeps at its source; zero: never.
+func (s *Service) LastChecked(ctx context.Context) (all map[int64]time.Time, err error) {
+	err = s.o.Store.View(ctx, func(tx store.Reader) error {
+		w, err := loadPolicies(tx)
+		if err != nil {
+			return err
+		}
+		all = map[int64]time.Time{}
+		for _, p := range w.policies {
+			if p.Rule.Backup == nil {
+				all[p.No] = w.listed[w.machine(p.Rule.Source).No]
+			}
+		}
+		list, err := s.o.Backups.Load(tx)
+		for _, b := range list {
+			all[b.Policy.No] = batch.Earlier(all[b.Policy.No], b.Scanned.At)
+		}
 		return err
 	})
 	return all, err

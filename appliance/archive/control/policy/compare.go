@@ -31,17 +31,20 @@ func (pl *planner) wishes(c *copies.Content, source *copies.Copy) (list []copies
 		found := slices.DeleteFunc(slices.Clone(pl.folders.byName[inventory.NameOf(source.Summary)]), func(x *copies.Copy) bool {
 			return x.DaemonNo != m.No || x.Summary.GetRelativeDir() != source.Summary.GetRelativeDir() || x.Summary.GetProblem() != "" && !x.Complete
 		})
-		if len(found) == 0 && !copies.NoContent(source.Summary) {
-			found = pl.formerNames(source, m.No)
-		}
 		for _, x := range found {
-			// A link is compared only with a link, or it would become a part of the history of the folder that it has replaced.
-			if pl.upstream(x) == nil && (!archive.IsLink(source.Summary) || pl.mirrorsBare(pl.p, source) && sameBareKind(x, source)) {
+			if pl.upstream(x) == nil && !archive.IsLink(source.Summary) {
 				list = append(list, pl.wish(c, source, x))
 			}
 		}
 	}
 	return list
+}
+
+// compares is false for a folder that backups keep, unless a policy is to evict it.
+func (pl *planner) compares(source *copies.Copy) bool {
+	return !pl.p.Rule.Refresh || slices.ContainsFunc(pl.policies, func(q *Policy) bool {
+		return q.Rule.evictsFolders() && q.Rule.Source == source.DaemonID && q.selects(source)
+	})
 }
 
 // evictedWishes are those for the files that have left the folder of a key.
@@ -83,18 +86,12 @@ func (w *world) pendingWishes() (pending []copies.Wish) {
 		}
 	}
 	for _, p := range w.policies {
-		pl := w.within(p).planner(p)
+		pl := w.planner(p)
 		for _, m := range pl.folders.byID {
 			// A corrupt folder is listed under the key that it should have, which no comparison of its files confirms.
-			if x := m.Copy; x.DaemonID == p.Rule.Source && p.selects(x) && x.Complete && x.Damaged == 0 {
-				for _, r := range pl.outdatedDrifts(m) {
-					delete(current, unkeyed(r.Wish))
-				}
+			if x := m.Copy; x.DaemonID == p.Rule.Source && p.selects(x) && x.Complete && x.Damaged == 0 && pl.compares(x) {
 				add(pl.wishes(m.Content, x))
 			}
-		}
-		for _, s := range pl.searches(p) {
-			add(s.wishes(pl))
 		}
 	}
 	for key, list := range w.givenUp {

@@ -15,7 +15,7 @@ func (pl *planner) locate(d Decision, c *copies.Content) Decision {
 	if d.Verdict == Met {
 		return pl.missEdits(d)
 	}
-	if d.Verdict != Unmet || d.Copies > 0 || d.Step != nil || d.corrupt || len(d.Held) > 0 || pl.p.source(c) != nil || pl.trouble(c) != "" {
+	if d.Verdict != Unmet || d.Copies > 0 || d.Step != nil || d.corrupt || pl.p.source(c) != nil || pl.trouble(c) != "" {
 		return d
 	}
 	if slices.ContainsFunc(c.Relations, func(r *copies.Relation) bool { return r.JobNo != 0 && r.Blind }) {
@@ -33,7 +33,7 @@ func (pl *planner) locate(d Decision, c *copies.Content) Decision {
 		}
 		for _, id := range at.ResourceIDs {
 			keeper = pl.folders.byID[spot{at.DaemonNo, id}].Copy
-			if keeper == nil || !keeper.Sound() || pl.claims.Mixed[keeper.Location()] != "" {
+			if keeper == nil || !keeper.Sound() {
 				return d
 			}
 			names = append(names, inventory.NameOf(keeper.Summary))

@@ -11,7 +11,6 @@ import (
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
-	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/term"
 )
 
@@ -43,7 +42,7 @@ func (w *world) indexFolders(rows []*copies.Comparison) {
 	}
 	for _, r := range rows {
 		f.rows[unkeyed(r.Wish)] = r
-		if r.PolicyNo == 0 || r.JobNo != 0 || !r.Adopted || r.Renamed {
+		if r.PolicyNo == 0 || r.JobNo != 0 || !r.Adopted {
 			continue
 		}
 		of, at := sourceResource{r.PolicyNo, r.ResourceID}, spot{r.CopyDaemonNo, r.CopyResourceID}
@@ -75,7 +74,7 @@ func (w *world) followFolders() {
 	w.attempts = followed
 }
 
-// updateCopy makes a step bring the folder at its destination up to date. It returns what stands in the way, if anything does.
+// updateCopy makes a step add to the folder at its destination. It returns what stands in the way, if anything does.
 func (pl *planner) updateCopy(c *copies.Content, from *copies.Copy, old copies.Member, s *Step) outcome {
 	place, source := batch.PathOf(old.Copy.Summary), pl.p.source(c)
 	other := fmt.Sprintf("other content exists at %s of daemon %s", place, s.Target.Name)
@@ -83,8 +82,9 @@ func (pl *planner) updateCopy(c *copies.Content, from *copies.Copy, old copies.M
 	if isTorrent(c) || isTorrent(old.Content) {
 		return problemf("%s", other)
 	}
-	if from != source { // whatever the source still has, it cannot say which files are to go
-		s.Request.AddOnly, s.Request.FromCopy = true, true
+	s.Request.AddOnly = true
+	if from != source {
+		s.Request.FromCopy = true
 		if !copied && !slices.ContainsFunc(c.Relations, func(r *copies.Relation) bool { return r.Copy == old.Copy && r.Same > 0 }) {
 			return problemf("%s", other)
 		}
@@ -93,7 +93,6 @@ func (pl *planner) updateCopy(c *copies.Content, from *copies.Copy, old copies.M
 	if q := pl.rival(old, copied); q != nil {
 		return problemf("%s, which policy %s keeps", other, q.Name)
 	}
-	s.Request.Refresh, s.Request.AddOnly = pl.p.Rule.Refresh, !pl.p.Rule.Refresh
 	r := c.Relation(pl.p.No, source, old.Copy)
 	if r == nil || r.Blind {
 		s.Bytes -= min(s.Bytes, old.Content.Bytes)
@@ -104,9 +103,9 @@ func (pl *planner) updateCopy(c *copies.Content, from *copies.Copy, old copies.M
 	}
 	s.Bytes = r.NewBytes
 	switch {
-	case !r.Adopted && !pl.p.Rule.Refresh:
-		return problemf("%s: it %s; move it away, or have it replaced with "+term.RefreshPolicy+", which asks first", other, r.Lack(c.Name))
-	case r.Missing.Count > 0, pl.p.Rule.Refresh && r.Edited.Count+r.Conflicts.Count+r.Deleted.Count > 0, r.Drift.Any():
+	case !r.Adopted:
+		return problemf("%s: it %s; move it away, or rename the folder at its source", other, r.Lack(c.Name))
+	case r.Missing.Count > 0:
 		return outcome{}
 	case r.Reused.Count > 0:
 		return problemf("the copy at %s %s; give the new files other names at %s", s.Target.Name, r.Lack(c.Name), source.Daemon)
@@ -161,75 +160,6 @@ func (w *world) mayCopyTo(p *Policy, m *batch.Machine) bool {
 	return p.Rule.names(m.ID) || len(p.Rule.To) == 0 && w.routeInvites(p, way{w.machine(p.Rule.Source).No, m.No})
 }
 
-// followDeletions is the refresh of a copy that counts, but still has files which were deleted at the source.
-func (pl *planner) followDeletions(c *copies.Content) (out outcome) {
-	for _, r := range c.Held {
-		if !pl.p.Rule.Refresh || r.PolicyNo != pl.p.No || r.Deleted.Count == 0 || !pl.mayCopyTo(pl.p, pl.machines[r.CopyDaemonNo]) {
-			continue
-		}
-		if !pl.p.Rule.names(r.Copy.DaemonID) && pl.rival(pl.folders.byID[spotOf(r.Copy)], true) != nil {
-			continue
-		}
-		if _, found := pl.collision(c, r.Copy.Location()); found && pl.claims.Mixed[r.Copy.Location()] == "" { // the files are its owner's
-			continue
-		}
-		o := pl.copyTo(c, Place{Daemon: r.Copy.DaemonID})
-		if o.step != nil && (out.step == nil || !out.step.Target.Online) {
-			out.step, out.why = o.step, fmt.Sprintf("the copy at %s still has %s, deleted at the source", r.Copy.Daemon, r.Deleted.Text(c.Name))
-		} else if o.step == nil {
-			out.note(o)
-		}
-	}
-	return out
-}
-
-// maxFormerNames is how many copies are compared with a new folder, to find the one that has its old name.
-const maxFormerNames = 3
-
-// formerNames are the copies at a daemon that a new folder may have been renamed from, the nearest in size first.
-func (pl *planner) formerNames(source *copies.Copy, daemonNo int64) (list []*copies.Copy) {
-	for _, r := range pl.folders.orphans[pl.p.No] {
-		x := pl.folders.byID[spot{r.CopyDaemonNo, r.CopyResourceID}].Copy
-		if x.DaemonNo == daemonNo && x.Sound() && r.Evicted.Count == 0 && x.Summary.GetRelativeDir() == source.Summary.GetRelativeDir() &&
-			!copies.IsBare(x.Summary) && !x.Summary.GetHoldsTorrents() && pl.can(daemonNo, archive.CapFolders) && !pl.stillOwned(x.Location()) {
-			list = append(list, x)
-		}
-	}
-	distance := func(x *copies.Copy) uint64 {
-		a, b := x.Summary.GetLogicalBytes(), source.Summary.GetLogicalBytes()
-		return max(a, b) - min(a, b)
-	}
-	slices.SortStableFunc(list, func(a, b *copies.Copy) int { return cmp.Compare(distance(a), distance(b)) })
-	return list[:min(len(list), maxFormerNames)]
-}
-
-// rename is the step that gives a copy the new name of its folder; nil if there is no such copy. After a failure the folder is
-// copied anew instead.
-func (pl *planner) rename(c *copies.Content, target *batch.Machine, root string) *Step {
-	source := pl.p.source(c)
-	if _, held := pl.held(c, adopt, target.No); held || source == nil || isTorrent(c) {
-		return nil
-	}
-	candidates := pl.formerNames(source, target.No)
-	for _, x := range candidates {
-		if r := c.Relation(pl.p.No, source, x); r != nil && isFormerCopy(r, source, candidates) && x.Summary.GetContentRootId() == root && !pl.using[spotOf(x)] {
-			return &Step{Source: target, Target: target,
-				Request: job.Request{Operation: adopt, Source: target.ID, Target: target.ID, ResourceID: x.ResourceID, RenameTo: c.Name}}
-		}
-	}
-	return nil
-}
-
-// isFormerCopy reports the copy of a folder under its old name. One without any of its bytes is alike only by sizes and times, so it
-// must be the only candidate of its size. Otherwise another file's copy would be renamed, and the folder then called corrupt.
-func isFormerCopy(r *copies.Relation, source *copies.Copy, candidates []*copies.Copy) bool {
-	hasTwin := slices.ContainsFunc(candidates, func(x *copies.Copy) bool {
-		return x != r.Copy && x.Summary.GetLogicalBytes() == r.Copy.Summary.GetLogicalBytes()
-	})
-	sharesBytes := r.NewBytes < source.Summary.GetLogicalBytes()
-	return r.Alike && (sharesBytes || !hasTwin)
-}
-
 // withoutFiles decides about a folder that has nothing to copy; ok is false for any other.
 func (pl *planner) withoutFiles(c *copies.Content, source *copies.Copy) (d Decision, ok bool) {
 	if isTorrent(c) {
@@ -238,16 +168,12 @@ func (pl *planner) withoutFiles(c *copies.Content, source *copies.Copy) (d Decis
 	d = Decision{Key: c.Key, Name: inventory.NameOf(source.Summary), Verdict: Met, Why: "nothing to copy: it is empty"}
 	var rows []*copies.Relation
 	for _, r := range c.Relations {
-		if r.PolicyNo == pl.p.No && r.ResourceID == source.ResourceID && !r.Renamed {
+		if r.PolicyNo == pl.p.No && r.ResourceID == source.ResourceID {
 			rows = append(rows, r)
 		}
 	}
 	skipped := slices.ContainsFunc(pl.attempts[c.Key], func(a attempt) bool { return a.key == c.Key && a.state == batch.Skipped && !a.otherPatterns })
-	_, obstacle := pl.forBare(source)
-	emptied := slices.ContainsFunc(rows, func(r *copies.Relation) bool { return r.Deleted.Count > 0 })
 	switch problem := source.Summary.GetProblem(); {
-	case obstacle != "" && !emptied:
-		d.Why = "not copied: " + obstacle
 	case archive.IsLink(source.Summary):
 		d.Why = "not copied: " + archive.LinkProblem(source.Summary.GetContentRootId(), d.Name)
 	case copies.NoContent(source.Summary) && problem != "":
@@ -259,12 +185,7 @@ func (pl *planner) withoutFiles(c *copies.Content, source *copies.Copy) (d Decis
 			d.Verdict, d.Why = Waiting, r.Exceptions(d.Name, r.Copy.Daemon)
 			break
 		}
-		if why := pl.unstored(r, d.Name); why != "" {
-			d.Verdict, d.Why = Unmet, why
-			break
-		}
-		otherTargetsMayFit := r.Unfit.Count > 0 && pl.p.Rule.Backup == nil
-		if (r.Skipped.Count > 0 || otherTargetsMayFit) && r.Evicted.Count == 0 {
+		if (r.Skipped.Count > 0 || r.Unfit.Count > 0) && r.Evicted.Count == 0 {
 			return d, false
 		}
 		d.Why = "nothing to copy: " + cmp.Or(r.Exceptions(d.Name, r.Copy.Daemon), "it has only system litter")
@@ -277,12 +198,8 @@ func (pl *planner) withoutFiles(c *copies.Content, source *copies.Copy) (d Decis
 		return d, false
 	}
 	for _, r := range rows {
-		if r.Deleted.Count == 0 {
-			continue
-		}
-		d.Why += fmt.Sprintf("; the copy at %s keeps %s", r.Copy.Daemon, r.Deleted.Text(d.Name))
-		if !pl.isOnItsDisks(r.Comparison, source) {
-			d.Verdict, d.Why = Unmet, d.Why+", and a disk may not be mounted at the source; if the folder is meant to be empty, remove it"
+		if r.Extra.Count > 0 {
+			d.Why += fmt.Sprintf("; the copy at %s keeps %s", r.Copy.Daemon, r.Extra.Text(d.Name))
 		}
 	}
 	return d, true
@@ -299,20 +216,8 @@ func (pl *planner) leftOut(c *copies.Content) string {
 			return fmt.Sprintf("daemon %s cannot read %s, so that has no current copy; give the daemon access, or add an ignore pattern to the policy",
 				source.Daemon, r.Unreadable.Names(c.Name))
 		}
-		if why := pl.unstored(r, c.Name); why != "" {
-			return why
-		}
 	}
 	return ""
-}
-
-// unstored is the problem of a backup whose only copy cannot have some files. Other policies stay met, as released.
-func (pl *planner) unstored(r *copies.Relation, top string) string {
-	if pl.p.Rule.Backup == nil || r.UnfitFiles.Count == 0 {
-		return ""
-	}
-	return fmt.Sprintf("the destination's file system cannot store %s; use a Linux file system such as ext4 there, rename the files, "+
-		"or add an ignore pattern to the policy", r.UnfitFiles.Text(top))
 }
 
 // foldEvicted leaves one of the rows that tell of the evictions of a folder which refills, unless they say different things.

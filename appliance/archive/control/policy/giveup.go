@@ -2,14 +2,18 @@ package policy
 
 import (
 	"fmt"
+	"path"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/backups"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/term"
 )
@@ -94,6 +98,9 @@ func (pl *planner) giveUp(c *copies.Content) outcome {
 	if o, found := pl.borrowedCopy(c, source); found {
 		return o
 	}
+	if o, waits := pl.awaitBackups(c, source); waits {
+		return o
+	}
 	obstacle, unread := pl.spare(c, source)
 	if obstacle != (outcome{}) {
 		return obstacle
@@ -104,7 +111,7 @@ func (pl *planner) giveUp(c *copies.Content) outcome {
 	if pl.purgedTorrents[spotOf(source)] {
 		return waitf("it was added again after its eviction, so the source stays until you evict it %s", term.ByEviction)
 	}
-	if pl.restoredSources.has(c, source) {
+	if pl.restoredSources.has(source) {
 		return waitf("a user has restored it, so the source stays until you evict it %s", term.ByEviction)
 	}
 	if o, held := pl.held(c, evict, 0); held {
@@ -167,15 +174,18 @@ func (pl *planner) giveUp(c *copies.Content) outcome {
 const restoredStays = 7 * day
 
 // staysRestored gives a user the time to work with what they have asked for. It ends by itself, since the folder may refill.
-func (pl *planner) staysRestored(source *copies.Copy) (outcome, bool) {
-	at := pl.commits.RestoredAt(source.DaemonNo, source.ResourceID)
-	until := at.Add(restoredStays)
-	if !pl.now.Before(until) {
-		return outcome{}, false
+func (pl *planner) staysRestored(source *copies.Copy) (o outcome, stays bool) {
+	folder := path.Join(source.Summary.GetRelativeDir(), inventory.NameOf(source.Summary)) + "/"
+	for _, r := range pl.restores {
+		for _, part := range r.Parts {
+			isInto := part.Path == "" || strings.HasPrefix(folder, part.Path+"/") || strings.HasPrefix(part.Path, folder)
+			if isInto && !r.IsBeside && part.To.ID == source.DaemonID && part.Root == source.Summary.GetContentRootId() {
+				o, stays = waitf("it was restored, so the source stays for a week, unless you evict it %s", term.ByEviction), true
+				o.retryAt = r.UpdatedAt.Add(restoredStays)
+			}
+		}
 	}
-	o := waitf("it was restored, so the source stays for a week, unless you evict it %s", term.ByEviction)
-	o.retryAt = until
-	return o, true
+	return o, stays && archive.IsFolderID(source.ResourceID)
 }
 
 // keepers are the copies that an eviction may rest on. It reserves one until its purge, so the daemons that the policy names come
@@ -187,6 +197,9 @@ func (pl *planner) keepers(c *copies.Content, source *copies.Copy) []*copies.Cop
 	for _, worse := range []func(*copies.Copy) bool{
 		func(x *copies.Copy) bool {
 			return mayBePrivate && !pl.hasClient(x.DaemonNo) && !pl.can(x.DaemonNo, archive.CapStartsWhole)
+		},
+		func(x *copies.Copy) bool { // only a backup records the eviction
+			return pl.p.backsUp(c.Key) && !slices.ContainsFunc(pl.backupsFrom(source), func(b backups.Status) bool { return b.Ends().Writes(x) })
 		},
 		func(x *copies.Copy) bool { return !pl.p.Rule.names(x.DaemonID) },
 		func(x *copies.Copy) bool { return !isTorrent(c) && !pl.mayCopyTo(pl.p, pl.machines[x.DaemonNo]) },
@@ -223,13 +236,10 @@ func (pl *planner) admits(c *copies.Content, it *batch.Item) bool {
 	switch it.Request.Operation {
 	case transfer:
 		from, there := c.At(it.SourceNo), c.At(it.TargetNo)
-		if from == nil || !from.Sound() || there != nil && (there.Verifying || there.Damaged > 0) {
+		if from == nil || !from.Sound() || there != nil && (there.Verifying || there.Damaged > 0 || there.Complete) {
 			return false
 		}
-		if there != nil && there.Complete {
-			return it.Request.Refresh && slices.ContainsFunc(c.Held, func(r *copies.Relation) bool { return r.Copy == there && (r.Deleted.Count > 0 || r.Drift.Any()) })
-		}
-		if it.Request.Refresh || it.Request.AddOnly { // its comparisons may be out of date
+		if it.Request.AddOnly { // its comparisons may be out of date
 			return true
 		}
 		have, _ := pl.counted(c)
@@ -242,6 +252,10 @@ func (pl *planner) admits(c *copies.Content, it *batch.Item) bool {
 			return false
 		}
 		if pl.p.Rule.ReviewEvictions && !isTorrent(c) {
+			return false
+		}
+		_, stays := pl.staysRestored(pl.p.source(c))
+		if _, waits := pl.awaitBackups(c, pl.p.source(c)); waits || stays {
 			return false
 		}
 		obstacle, unread := pl.spare(c, pl.p.source(c))

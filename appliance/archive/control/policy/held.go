@@ -2,7 +2,6 @@ package policy
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"signalbox/appliance/archive/control/copies"
@@ -31,20 +30,15 @@ type restoreHolds struct {
 	// the backup does not show all that came due after it, so until then everything that is due is held.
 	since     map[int64]time.Time
 	evictions map[heldKey]string
-	removals  map[spot][]*copies.Removal // by source; the path is the ID of a resource
 }
 
-// HeldWork holds the evictions that are due after a restore, and the removal of files that may have been evicted since the backup.
-// Policies go on making copies.
+// HeldWork holds the evictions that are due after a restore. Policies go on making copies.
 func (s *Service) HeldWork() held.Source { return heldEvictions{s} }
 
 type heldEvictions struct{ *Service }
 
 func (heldEvictions) Hold(tx *store.Tx) error {
 	if err := markRestored(tx); err != nil {
-		return err
-	}
-	if err := copies.MarkRestored(tx); err != nil {
 		return err
 	}
 	w, err := loadPolicies(tx)
@@ -61,23 +55,9 @@ func (heldEvictions) Hold(tx *store.Tx) error {
 	return insertHeld(tx, due)
 }
 
-func (heldEvictions) Held(tx store.Reader) ([]held.Item, error) {
-	evictions, err := selectHeld(tx)
-	if err != nil {
-		return nil, err
-	}
-	removals, err := heldRemovals(tx)
-	if err != nil {
-		return nil, err
-	}
-	versions, err := heldVersions(tx)
-	return slices.Concat(evictions, removals, versions), err
-}
+func (heldEvictions) Held(tx store.Reader) ([]held.Item, error) { return selectHeld(tx) }
 
 func (s heldEvictions) Decide(tx *store.Tx, it held.Item, d held.Decision) error {
-	if it.Kind == held.Removal {
-		return s.decideRemoval(tx, it, d)
-	}
 	state := evictionSkipped
 	if d.Run {
 		state = evictionApproved

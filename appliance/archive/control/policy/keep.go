@@ -62,8 +62,8 @@ func (pl *planner) keep(c *copies.Content) (out outcome) {
 	for _, p := range missing {
 		o := pl.copyTo(c, p)
 		switch {
-		case o.step != nil && (out.step == nil || pl.startsSooner(c, o.step, out.step)):
-			out.step, out.why = o.step, "there must be a copy on "+o.step.Target.Name+pl.lack(c, o.step)
+		case o.step != nil && (out.step == nil || startsSooner(o.step, out.step)):
+			out.step, out.why = o.step, "there must be a copy on "+o.step.Target.Name+pl.lack(c, o.step.Target)
 		case out.step != nil:
 		case o.why != "":
 			return o
@@ -76,7 +76,7 @@ func (pl *planner) keep(c *copies.Content) (out outcome) {
 	}
 	if c.Independent()+len(missing) < pl.p.Rule.Copies {
 		further := pl.furtherCopy(c, outcome{})
-		if further.step != nil && pl.startsSooner(c, further.step, out.step) {
+		if further.step != nil && startsSooner(further.step, out.step) {
 			out.step, out.why = further.step, further.why
 		}
 	}
@@ -92,15 +92,7 @@ func (o *outcome) note(other outcome) {
 }
 
 // startsSooner reports whether a should overtake b. Content has one step at a time, so one that cannot start delays every copy.
-func (pl *planner) startsSooner(c *copies.Content, a, b *Step) bool {
-	if a.Target.Online != b.Target.Online {
-		return a.Target.Online
-	}
-	// Only its preview tells how much space a refresh needs; it can be as much as the whole content.
-	roomA, _ := pl.room(a.Target.No, a.Root)
-	roomB, known := pl.room(b.Target.No, b.Root)
-	return a.Request.Refresh && b.Request.Refresh && known && roomB < min(roomA, c.Bytes)
-}
+func startsSooner(a, b *Step) bool { return a.Target.Online && !b.Target.Online }
 
 // furtherCopy adds to out the next copy outside On, if the content has too few.
 func (pl *planner) furtherCopy(c *copies.Content, out outcome) outcome {
@@ -140,18 +132,15 @@ func (pl *planner) furtherCopy(c *copies.Content, out outcome) outcome {
 		out.note(refusal)
 		return out
 	}
-	out.step, out.why = best, why+pl.lack(c, best)
+	out.step, out.why = best, why+pl.lack(c, best.Target)
 	return out
 }
 
-// lack says what a step does for a folder that has a copy at its target already.
-func (pl *planner) lack(c *copies.Content, s *Step) string {
-	if s.Request.RenameTo != "" {
-		return "; the copy at " + s.Target.Name + " has its old name"
-	}
+// lack says what the copy of a folder lacks; "" if the daemon has none.
+func (pl *planner) lack(c *copies.Content, target *batch.Machine) string {
 	for _, r := range c.Relations {
-		if r.PolicyNo == pl.p.No && r.CopyDaemonNo == s.Target.No && !r.Renamed && r.Lacking() > 0 {
-			return "; the copy at " + s.Target.Name + " " + r.Lack(c.Name)
+		if r.PolicyNo == pl.p.No && r.CopyDaemonNo == target.No && r.Lacking() > 0 {
+			return "; the copy at " + target.Name + " " + r.Lack(c.Name)
 		}
 	}
 	return ""
@@ -172,7 +161,7 @@ func rotten(daemon string) outcome {
 	return problemf("the copy at %s is corrupt; "+term.RepairContent+" fixes that", daemon)
 }
 
-// better prefers a daemon that is online; then one with a copy to refresh or a part of the selection; then the one that is
+// better prefers a daemon that is online; then one with a copy to add to or a part of the selection; then the one that is
 // queued already, so that a plan holds still; then the order of To, or without that the most room.
 func (pl *planner) better(c *copies.Content, a, b *Step) bool {
 	queued := func(s *Step) bool {
@@ -187,8 +176,8 @@ func (pl *planner) better(c *copies.Content, a, b *Step) bool {
 	switch {
 	case a.Target.Online != b.Target.Online:
 		return a.Target.Online
-	case a.Updates() != b.Updates():
-		return a.Updates()
+	case a.Request.AddOnly != b.Request.AddOnly:
+		return a.Request.AddOnly
 	case hasPart(a) != hasPart(b):
 		return hasPart(a)
 	case queued(a) != queued(b):
@@ -197,11 +186,6 @@ func (pl *planner) better(c *copies.Content, a, b *Step) bool {
 	roomA, _ := pl.room(a.Target.No, a.Root)
 	roomB, _ := pl.room(b.Target.No, b.Root)
 	return len(pl.p.Rule.To) == 0 && roomA > roomB
-}
-
-// Updates reports a step that builds on an earlier copy of a folder.
-func (s *Step) Updates() bool {
-	return s.Request.Refresh || s.Request.AddOnly || s.Request.RenameTo != ""
 }
 
 func (r *Rule) keepFree() uint64 { return cmp.Or(r.KeepFree, archive.DefaultKeepFreeBytes) }
@@ -342,21 +326,25 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 			Policies:  &pb.JobPolicies{KeepFreeBytes: pl.p.Rule.KeepFree, Activation: pl.activation(from, target.No)}}}
 	if !isTorrent(c) {
 		s.Request.Ignore, s.Request.LeaveOut = pl.p.Rule.Ignore, true
-		s.Request.Mirrors, s.Request.OfBackup = pl.p.Rule.mirrors(), pl.p.Rule.Backup != nil
 	}
 	place := path.Join(d.ContentRootId, d.RelativeDir, inventory.NameOf(from.Summary))
-	s.into = copies.Location{DaemonNo: target.No, Path: place}
-	if o, found := pl.collision(c, s.into); found {
-		return o
+	s.into = spot{target.No, place}
+	old := pl.occupant(target.No, place)
+	if source := pl.p.source(c); source != nil && !isTorrent(c) {
+		owner := pl.claiming[s.into]
+		if old.Copy != nil {
+			owner = pl.owner(source, old.Copy)
+		}
+		if owner != nil && owner != source {
+			return collision(source, owner, target.Name)
+		}
 	}
-	switch old := pl.occupant(target.No, place); {
-	case old.Copy != nil && old.Content.Key == c.Key && pl.drifted(c, target.No) == nil:
+	switch {
+	case old.Copy != nil && old.Content.Key == c.Key:
 		s.Bytes -= min(s.Bytes, there.Summary.GetCompletedSelectedBytes())
-	case old.Copy == nil && pl.halfRestored[batch.RestoredFolder{DaemonNo: from.DaemonNo, Path: from.Location().Path}]:
-		return waitf("its restore has not finished") // it may be back under an old name, which its copy can take once the new one is gone
+		s.Request.AddOnly = !isTorrent(c)
 	case old.Copy == nil || mayShare(c, from, old.Content) && !pl.mayBeRepack(from, there, old.Content):
 		s.Bytes -= min(s.Bytes, pl.broughtByGroup(from, target.No))
-		s = cmp.Or(pl.rename(c, target, d.ContentRootId), s)
 	case isTorrent(c) && pl.deleted(old.Content): // an upgrade under the same name
 		_, hash, _ := strings.Cut(c.ShortKey(), ":")
 		d.RelativeDir = path.Join(d.RelativeDir, hash)
@@ -367,10 +355,6 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 	}
 	if o, held := pl.held(c, transfer, target.No); held {
 		return o
-	}
-	hold := pl.blockingHold(c, s)
-	if hold != nil && !pl.addNewFiles(c, s, hold) {
-		return outcome{problem: hold.problem()}
 	}
 	if room, known := pl.room(target.No, s.Root); known && s.Bytes > room {
 		o := problemf("daemon %s has no space for %s below root %s, where %s must stay free", target.Name, human.Size(s.Bytes), s.Root,

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/backups"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
@@ -24,9 +25,6 @@ func loadPolicies(tx store.Reader) (w *world, err error) {
 		return w, err
 	}
 	if w.restore.since, err = selectRestored(tx); err != nil {
-		return w, err
-	}
-	if w.refreshHolds, err = selectRefreshHolds(tx); err != nil {
 		return w, err
 	}
 	w.machines, err = batch.Machines(tx)
@@ -53,6 +51,9 @@ func (w *world) loadHistory(tx store.Reader, key string) (err error) {
 	if w.transfers, err = selectOpenTransfers(tx); err != nil {
 		return err
 	}
+	if w.restores, err = backups.RestoredSince(tx, w.now.Add(-restoredStays)); err != nil {
+		return err
+	}
 	w.open, err = selectOpenJobs(tx)
 	return err
 }
@@ -63,12 +64,16 @@ func (s *Service) load(ctx context.Context, first func(store.Reader, *world) err
 	if err != nil {
 		return nil, err
 	}
+	activity := s.o.Backups.Activity()
 	err = s.o.Store.View(ctx, func(tx store.Reader) (err error) {
 		if w, err = loadPolicies(tx); err != nil {
 			return err
 		}
 		w.clockBehind = date.Behind(s.o.Clock)
 		if err := first(tx, w); err != nil {
+			return err
+		}
+		if w.backups, err = s.o.Backups.StatusesIn(tx, activity); err != nil {
 			return err
 		}
 		w.setRoutes(routes)
@@ -103,12 +108,6 @@ func (s *Service) load(ctx context.Context, first func(store.Reader, *world) err
 			return err
 		}
 		w.indexFolders(rows)
-		if w.claims, err = copies.LoadClaims(tx); err != nil {
-			return err
-		}
-		if w.tampered, err = copies.TamperedDaemons(tx); err != nil {
-			return err
-		}
 		if w.whereabouts, err = copies.WatchedEvictions(tx); err != nil {
 			return err
 		}
@@ -119,38 +118,24 @@ func (s *Service) load(ctx context.Context, first func(store.Reader, *world) err
 		if err != nil {
 			return err
 		}
-		w.restoredSources = newRestoredSources(evictions, w.commits)
+		w.restoredSources = newRestoredSources(evictions)
 		if w.purgedTorrents, err = selectPurgedTorrents(tx); err != nil {
 			return err
 		}
 		if w.delays, err = batch.LoadDelays(tx); err != nil {
 			return err
 		}
-		if w.halfRestored, err = batch.SelectHalfRestored(tx); err != nil {
-			return err
-		}
-		if w.restore.removals, err = loadRemovals(tx); err != nil {
-			return err
-		}
 		if w.shortfalls, err = selectShortfalls(tx); err != nil {
-			return err
-		}
-		if err := w.loadRootHolds(tx); err != nil {
 			return err
 		}
 		return w.loadHistory(tx, "")
 	})
 	if err == nil {
-		w.markOverwritten()
 		w.followFolders()
 		s.waits.note(w)
 		w.unstored = map[int64][]memberChange{}
-		w.endedHolds = map[int64][]*HeldRefresh{}
 		for _, p := range w.policies {
-			seen := w.within(p)
-			w.unstored[p.No] = seen.track(p)
-			w.endedHolds[p.No] = seen.endObsoleteHolds(p)
-			seen.planner(p).guardRoots()
+			w.unstored[p.No] = w.track(p)
 		}
 	}
 	return w, err

@@ -96,7 +96,7 @@ func (s *Service) lookForFound(ctx context.Context, find func(*world) (*Policy, 
 			return err
 		}
 		p, err := find(w)
-		if err == nil {
+		if err == nil && p.Rule.Backup == nil {
 			daemons = slices.DeleteFunc(w.daemonsOf(&p.Rule), func(m *batch.Machine) bool { return !m.Online })
 		}
 		return err
@@ -133,6 +133,18 @@ func (s *Service) stale(w *world) (daemons []*batch.Machine, next time.Time) {
 		}
 	}
 	return daemons, next
+}
+
+// written are the daemons at which the backup of a policy that evicts has changed since they were last listed for that.
+func (s *Service) written(w *world) (daemons []*batch.Machine) {
+	for _, p := range w.policies {
+		for _, b := range w.backupsOf(p) {
+			if p.Enabled && p.Rule.evictsFolders() && b.To.Online && !b.Running && s.listedFor[b.ID] != b.Newest {
+				daemons, s.listedFor[b.ID] = append(daemons, b.To), b.Newest
+			}
+		}
+	}
+	return daemons
 }
 
 // glance is a question for the resources that jobs have touched lately and that a daemon does not list yet.
@@ -192,7 +204,7 @@ func (w *world) glances() (_ map[int64]*glance, next time.Time) {
 func (w *world) awaited(daemonNo int64, r *pb.ResourceSummary) bool {
 	return slices.ContainsFunc(w.policies, func(p *Policy) bool {
 		source := w.machine(p.Rule.Source).No == daemonNo
-		return p.Enabled && (source && p.Rule.Selection.Fits(r) ||
+		return p.Enabled && (!p.Rule.Refresh || p.Rule.evictsFolders()) && (source && p.Rule.Selection.Fits(r) ||
 			!source && (len(w.folders.byName[inventory.NameOf(r)]) > 0 || len(w.folders.byCopy[spot{daemonNo, r.GetResource().GetResourceId()}]) > 0))
 	})
 }

@@ -19,8 +19,6 @@ type member struct {
 	dropped    bool
 	fate       fate
 	behindAt   time.Time // since when it has waited for a copy; zero: it does not
-	successor  string    // the resource that has its files now, and that no policy selected
-	searched   bool      // for a successor
 }
 
 // memberChange is the new record of the content of a key.
@@ -33,13 +31,11 @@ type memberChange struct {
 // dropped reports content that the policy selected, that its source no longer has, and that another daemon has.
 func (w *world) dropped(p *Policy, c *copies.Content) bool {
 	m := w.members[heldKey{p.No, c.Key}]
-	return m.dropped && len(c.Copies) > 0 && !w.stillHas(p, m, c)
+	return m.dropped && len(c.Copies) > 0 && !w.stillHas(p, c)
 }
 
-// stillHas reports whether the source has a member's content, other than in its successor.
-func (w *world) stillHas(p *Policy, m member, c *copies.Content) bool {
-	x := c.At(w.machine(p.Rule.Source).No)
-	return p.stillAt(x) && (x.ResourceID != m.successor || w.successor(p, m) == "")
+func (w *world) stillHas(p *Policy, c *copies.Content) bool {
+	return p.stillAt(c.At(w.machine(p.Rule.Source).No))
 }
 
 // stillAt reports whether the source has content as this copy, which may be nil. A torrent that the rule would still choose,
@@ -50,7 +46,7 @@ func (p *Policy) stillAt(x *copies.Copy) bool {
 
 // track brings the policy's members up to date with the inventories, and returns what is to be stored.
 func (w *world) track(p *Policy) (changes []memberChange) {
-	pl, sourceNo := w.planner(p), w.machine(p.Rule.Source).No
+	sourceNo := w.machine(p.Rule.Source).No
 	set := func(key string, m member) {
 		k := heldKey{p.No, key}
 		if w.members[k] == m {
@@ -82,7 +78,7 @@ func (w *world) track(p *Policy) (changes []memberChange) {
 				atSource[x.ResourceID] = true
 			}
 		}
-		if source != nil && p.Enabled && pl.isMember(source) {
+		if source != nil && p.Enabled && !copies.NoContent(source.Summary) && (!p.backsUp(c.Key) || p.Rule.evictsFolders()) {
 			set(c.Key, member{resourceID: source.ResourceID, behindAt: behind[source.ResourceID]})
 		}
 	}
@@ -91,19 +87,19 @@ func (w *world) track(p *Policy) (changes []memberChange) {
 		hashing = hashing || u.Count() > 0
 	}
 	w.inherit(p, listed, set)
-	w.findSuccessors(p, set)
 	for k, m := range w.members {
 		if k.policyNo != p.No {
 			continue
 		}
 		// The policy keeps the present state of an edited folder, also if the earlier one has lost its copies. Their loss has its own alert.
 		wasLostAtSource := m.dropped || slices.ContainsFunc(w.absent[k.content], func(a copies.Absence) bool { return a.DaemonNo == sourceNo })
-		isHeld := len(w.refreshHolds[sourceResource{p.No, m.resourceID}]) > 0
-		isSuperseded := atSource[m.resourceID] && (isHeld || !wasLostAtSource)
+		isSuperseded := atSource[m.resourceID] && !wasLostAtSource
 		switch c := listed[k.content]; {
+		case p.backsUp(k.content) && (c == nil || p.source(c) == nil || !p.Rule.evictsFolders()): // the backup has its history
+			m = member{}
 		case c == nil && (hashing || len(w.absent[k.content]) > 0 && !isSuperseded || w.beingEvicted(k.content)), c != nil && p.source(c) != nil:
 			continue
-		case c == nil, atSource[m.resourceID], w.stillHas(p, m, c), w.wasGivenUp(c, sourceNo):
+		case c == nil, atSource[m.resourceID], w.stillHas(p, c), w.wasGivenUp(c, sourceNo):
 			m = member{} // it is gone everywhere and dismissed, edited into other content, no longer selected, or evicted
 		default:
 			if m.missingAt.IsZero() {

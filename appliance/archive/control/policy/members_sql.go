@@ -14,26 +14,25 @@ func selectMembers(tx store.Reader, key string) (map[heldKey]member, error) {
 			k heldKey
 			m member
 		)
-		err := row.Scan(&k.policyNo, &k.content, &m.resourceID, &m.missingAt, &m.dropped, &m.fate, &m.behindAt, &m.successor, &m.searched)
+		err := row.Scan(&k.policyNo, &k.content, &m.resourceID, &m.missingAt, &m.dropped, &m.fate, &m.behindAt)
 		all[k] = m
 		return err
-	}, `SELECT batch_no, content, resource_id, missing_at, dropped, fate, behind_at, successor, searched FROM archive_policy_content WHERE true`+only, args...)
+	}, `SELECT batch_no, content, resource_id, missing_at, dropped, fate, behind_at FROM archive_policy_content WHERE true`+only, args...)
 }
 
-// putMember stores a change. Only content that the source lists is added, or its heir, and a deletion stays one, so a plan made
-// before a Forget does not undo it.
+// putMember stores a change. Only content that the source lists is added, or its heir, so a plan made before a Forget does not undo it.
 func putMember(tx *store.Tx, policyNo int64, m memberChange) (err error) {
 	switch {
 	case m.resourceID == "":
 		_, err = tx.Exec(`DELETE FROM archive_policy_content WHERE content = ? AND batch_no = ?`, m.key, policyNo)
 	case m.missingAt.IsZero(), m.inherited:
-		_, err = tx.Exec(`INSERT OR REPLACE INTO archive_policy_content (batch_no, content, resource_id, missing_at, dropped, fate, behind_at,
-			successor, searched) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)`,
-			policyNo, m.key, m.resourceID, m.missingAt, m.dropped, string(m.fate), m.behindAt, m.successor, m.searched)
+		_, err = tx.Exec(`INSERT OR REPLACE INTO archive_policy_content (batch_no, content, resource_id, missing_at, dropped, fate, behind_at)
+			VALUES (?, ?, ?, ?, ?, ?, ?)`,
+			policyNo, m.key, m.resourceID, m.missingAt, m.dropped, string(m.fate), m.behindAt)
 	default:
-		_, err = tx.Exec(`UPDATE archive_policy_content SET missing_at = ?1, dropped = ?2, fate = ?3, successor = ?4, searched = ?5
-			WHERE content = ?6 AND batch_no = ?7 AND (fate <> 'deleted' OR ?3 = 'deleted')`,
-			m.missingAt, m.dropped, string(m.fate), m.successor, m.searched, m.key, policyNo)
+		_, err = tx.Exec(`UPDATE archive_policy_content SET missing_at = ?1, dropped = ?2, fate = ?3
+			WHERE content = ?4 AND batch_no = ?5 `,
+			m.missingAt, m.dropped, string(m.fate), m.key, policyNo)
 	}
 	return err
 }
@@ -58,15 +57,4 @@ func selectBusyBacklog(tx store.Reader, policyNo int64, before time.Time) (n int
 		AND content IN (SELECT content FROM archive_policy_content WHERE batch_no = ?1 AND missing_at IS NULL)`,
 		policyNo, before.Unix()).Scan(&n, &seconds)
 	return n, time.Unix(seconds, 0), err
-}
-
-// selectUndecided reads the resources of the members that have no fate.
-func selectUndecided(tx store.Reader) (map[sourceResource]bool, error) {
-	all := map[sourceResource]bool{}
-	return all, store.Each(tx, func(row *store.Row) error {
-		var of sourceResource
-		err := row.Scan(&of.policyNo, &of.resourceID)
-		all[of] = true
-		return err
-	}, `SELECT batch_no, resource_id FROM archive_policy_content WHERE fate = ''`)
 }

@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/backups"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
@@ -25,7 +26,7 @@ type Verdict string
 // The verdicts.
 const (
 	Unmet   Verdict = "unmet" // a person must look; there may be a step all the same
-	Due     Verdict = "due"   // there is a step
+	Due     Verdict = "due"   // there is a step, or a backup to make
 	Waiting Verdict = "waiting"
 	Met     Verdict = "met"
 )
@@ -41,12 +42,12 @@ type Step struct {
 	Bytes          uint64 // by so much
 	Shared         uint64 // bytes of the content that the job of another member of its group accounts for; an estimate
 
-	into copies.Location // of a transfer
+	into spot // of a transfer
 }
 
 // Decision is what a policy makes of one piece of content.
 type Decision struct {
-	Key, Name string // no key: the source has not hashed it yet
+	Key, Name string // no key: it is a backup, or the source has not hashed it yet
 	Qualifier string // as in copies.Content
 	Bytes     uint64
 	Copies    int      // that count
@@ -59,18 +60,16 @@ type Decision struct {
 	Dropped   bool      // the source no longer has it, and no policy has evicted it
 	Lost      bool      // Service.Forget would stop keeping it
 
-	Held []*HeldRefresh
+	Held *HeldChange // may be nil
 
 	comparing bool // it waits for its comparisons
-	postponed bool // its step is not queued yet
 	lacksCopy bool
-	member    member      // as the plan had it, which may not be stored yet
 	byHand    bool        // a user has evicted it
 	unplaced  bool        // the check by content has found a problem with its evicted files that no job can fix
 	kind      TroubleKind // if its problem says so
 	targetNo  int64       // that has no space
 	corrupt   bool        // one of its copies is
-	diskLost  bool        // its source's new disk lacks it
+	backup    string      // of the row of a backup: its two ends
 
 	behind *openTransfer // as in outcome
 }
@@ -80,6 +79,8 @@ type Plan struct {
 	Decisions []Decision     // by verdict, then those with the fewest copies first
 	Notes     term.Sentences // about the policy as a whole
 	Problems  []string       // the notes that make it unmet
+
+	pairs []backups.Pair
 }
 
 const (
@@ -111,75 +112,34 @@ type planner struct {
 	bringing map[spot]bool   // likewise; the path is the key of the content
 	evicting map[string]bool // likewise: the keys of members of groups
 
-	claiming map[copies.Location]copies.Claim // by the steps so far
+	claiming map[spot]*copies.Copy // by the steps so far
 
-	remainders map[string]string // of lostRemainders; made by the first look
 }
 
 func (w *world) planner(p *Policy) *planner {
 	return &planner{world: w, p: p, others: w.others(&p.Rule), daemons: w.daemonsOf(&p.Rule), using: map[spot]bool{},
-		promised: map[spot]uint64{}, bringing: map[spot]bool{}, evicting: map[string]bool{}, claiming: map[copies.Location]copies.Claim{}}
+		promised: map[spot]uint64{}, bringing: map[spot]bool{}, evicting: map[string]bool{}, claiming: map[spot]*copies.Copy{}}
 }
 
 func (w *world) plan(p *Policy) Plan {
-	w = w.within(p)
-	pl, seen := w.planner(p), map[string]bool{}
-	plan := Plan{Decisions: []Decision{}}
-	for _, c := range w.contents {
-		if !w.covers(p, c) {
-			continue
-		}
-		before := len(plan.Decisions)
-		for _, x := range c.Copies { // empty folders of one name have one key
-			if x.DaemonID != p.Rule.Source || !p.selects(x) {
-				continue
-			}
-			if d, ok := pl.decideBare(c, x); ok {
-				plan.Decisions = append(plan.Decisions[:before], d)
-				break
-			}
-			if d, ok := pl.withoutFiles(c, x); ok {
-				d.holdRemoval(pl.removal(x.ResourceID, copies.RemovalHeld))
-				plan.Decisions = append(plan.Decisions, d)
-			}
-		}
-		if len(plan.Decisions) == before && !isBare(c) { // a link or empty directory that has left the source needs no row
-			scoped := w.scope(p, c)
-			if d := pl.locate(pl.decide(scoped), scoped); !pl.isLongDeleted(c, &d) {
-				plan.Decisions = append(plan.Decisions, d)
-			}
-		}
-		seen[c.Key] = true
-	}
-	source := w.machine(p.Rule.Source)
-	for _, r := range w.unhashed[source.No].Named {
-		if p.Rule.Selection.Fits(r) {
-			d := Decision{Name: inventory.NameOf(r), Bytes: r.GetLogicalBytes(), Verdict: Waiting,
-				Why: fmt.Sprintf("daemon %s has not hashed it yet", source.Name)}
-			d.hold(w.awaitingApproval(sourceResource{p.No, r.GetResource().GetResourceId()}))
-			plan.Decisions = append(plan.Decisions, d)
-		}
-	}
-	for key, list := range w.givenUp {
-		if i := slices.IndexFunc(list, func(g givenUp) bool { return g.policyNo == p.No }); i >= 0 && !seen[key] {
-			d := pl.locate(pl.missed(key, list[i].name), &copies.Content{Key: key})
-			plan.Decisions, seen[key] = append(plan.Decisions, d), true
-		}
-	}
-	plan.Decisions = append(plan.Decisions, pl.lost(seen)...)
-	if len(plan.Decisions) > 0 {
-		plan.Decisions = pl.foldEvicted(plan.Decisions)
+	pl := w.planner(p)
+	wanted := pl.wantedBackups()
+	plan := Plan{Decisions: append([]Decision{}, pl.backupRows(wanted)...), pairs: wanted.pairs}
+	if p.Rule.Backup == nil {
+		plan.Decisions = append(plan.Decisions, pl.contentRows()...)
 	}
 	for i := range plan.Decisions {
 		d := &plan.Decisions[i]
 		d.Why = term.NamePolicy(d.Why, p.Name)
 		d.Why = term.NameContent(d.Why, copies.ShortKey(d.Key))
-		d.Lost, d.member = pl.isLost(d), pl.members[heldKey{p.No, d.Key}]
+		d.Lost = d.Lost || pl.isLost(d)
 	}
 	plan.sort()
-	plan.Notes = append(pl.notes(len(plan.Decisions)), sharedNotes(plan.Decisions)...)
+	if p.Rule.Backup == nil {
+		plan.Notes = append(pl.notes(len(plan.Decisions)), sharedNotes(plan.Decisions)...)
+		plan.Problems = pl.badPaths(plan.Decisions)
+	}
 	plan.Notes.Add(append(hours.Warnings(pl.p.Rule.Hours), archive.KeepFreeWarnings(pl.p.Rule.KeepFree)...)...)
-	plan.Problems = pl.badPaths(plan.Decisions)
 	plan.Notes.Add(plan.Problems...)
 	if p.ReviewIgnore {
 		plan.Notes.Add(IconAdvice)
@@ -187,8 +147,45 @@ func (w *world) plan(p *Policy) Plan {
 	return plan
 }
 
+// contentRows decide about each torrent and folder. Of the folders that backups keep, only those to evict have a row.
+func (pl *planner) contentRows() (rows []Decision) {
+	p, seen := pl.p, map[string]bool{}
+	hasFolderRows := !p.Rule.Refresh || p.Rule.evictsFolders()
+	for _, c := range pl.contents {
+		if !pl.covers(p, c) || p.backsUp(c.Key) && (!hasFolderRows || p.source(c) == nil) {
+			continue
+		}
+		before := len(rows)
+		for _, x := range c.Copies { // empty folders of one name have one key
+			if d, ok := pl.withoutFiles(c, x); ok && x.DaemonID == p.Rule.Source && p.selects(x) {
+				rows = append(rows, d)
+			}
+		}
+		if len(rows) == before {
+			scoped := pl.scope(p, c)
+			if d := pl.locate(pl.decide(scoped), scoped); !pl.isLongDeleted(c, &d) {
+				rows = append(rows, d)
+			}
+		}
+		seen[c.Key] = true
+	}
+	source := pl.machine(p.Rule.Source)
+	for _, r := range pl.unhashed[source.No].Named {
+		if hasFolderRows && p.Rule.Selection.Fits(r) {
+			rows = append(rows, Decision{Name: inventory.NameOf(r), Bytes: r.GetLogicalBytes(), Verdict: Waiting,
+				Why: fmt.Sprintf("daemon %s has not hashed it yet", source.Name)})
+		}
+	}
+	for key, list := range pl.givenUp {
+		if i := slices.IndexFunc(list, func(g givenUp) bool { return g.policyNo == p.No }); i >= 0 && !seen[key] && !p.backsUp(key) {
+			rows, seen[key] = append(rows, pl.locate(pl.missed(key, list[i].name), &copies.Content{Key: key})), true
+		}
+	}
+	return pl.foldEvicted(append(rows, pl.lost(seen)...))
+}
+
 func (plan *Plan) sort() {
-	slices.SortFunc(plan.Decisions, func(a, b Decision) int {
+	slices.SortStableFunc(plan.Decisions, func(a, b Decision) int {
 		return cmp.Or(slices.Index(Verdicts, a.Verdict)-slices.Index(Verdicts, b.Verdict), a.Copies-b.Copies, cmp.Compare(a.Name, b.Name), cmp.Compare(a.Key, b.Key))
 	})
 }
@@ -231,7 +228,6 @@ func (w *world) hashingAt(m *batch.Machine, name string) bool {
 	return m.Online && slices.ContainsFunc(w.unhashed[m.No].Named, func(r *pb.ResourceSummary) bool { return inventory.NameOf(r) == name })
 }
 
-// notes tell now what would otherwise show only when seeding is over, or never.
 // outcome is what one question of the planner comes to.
 type outcome struct {
 	step    *Step
@@ -279,7 +275,7 @@ func (pl *planner) decide(c *copies.Content) Decision {
 			pl.using[use] = true
 		}
 		if source := pl.p.source(c); source != nil && s.Request.Operation == transfer {
-			pl.claiming[s.into] = copies.Claim{Copy: s.into, Source: source.Location(), SourceDaemon: source.Daemon}
+			pl.claiming[s.into] = source
 		}
 	}
 	d.Step, d.RetryAt, d.CalledOff = o.step, o.retryAt, o.calledOff
@@ -294,8 +290,8 @@ func (pl *planner) decide(c *copies.Content) Decision {
 		o.problem = cmp.Or(o.problem, pl.trouble(c))
 	}
 	if o.step == nil && o.why == "" {
-		if d.Copies > 0 && !d.corrupt { // these tell more than the number of copies does
-			o.problem = cmp.Or(pl.livesOn(c), pl.lostWithDisk(c), pl.lostRemainder(c), o.problem, pl.leftOut(c))
+		if d.Copies > 0 && !d.corrupt {
+			o.problem = cmp.Or(o.problem, pl.leftOut(c))
 		}
 		if o.problem == "" && pl.wiped(c) {
 			o.problem = "most of its other content has vanished too"
@@ -304,19 +300,19 @@ func (pl *planner) decide(c *copies.Content) Decision {
 	d.byHand = pl.evictedByHand(pl.p, c)
 	settled := o.step == nil && o.why == "" && d.Copies > 0 && !d.corrupt && pl.trouble(c) == ""
 	switch {
-	case settled && (d.byHand && !pl.lacksEvicted(c) && pl.lostRemainder(c) == "" || pl.keptAsEvicted(c)): // the user has chosen to have one copy less
+	case settled && d.byHand && !pl.lacksEvicted(c): // the user has chosen to have one copy less
 		d.Verdict = Met
 		d.Why = fmt.Sprintf("evicted at %s; it stays at %s", pl.nameOf(pl.p.Rule.Source), strings.Join(d.At, " and "))
-	case settled && pl.deleted(c) && pl.livesOn(c) == "":
+	case settled && pl.deleted(c):
 		d.Verdict = Met
 		d.Why = fmt.Sprintf("deleted or renamed at %s; it stays at %s", pl.nameOf(pl.p.Rule.Source), strings.Join(d.At, " and "))
 	case o.problem != "":
 		d.Verdict, d.Why = Unmet, o.problem
-		d.kind, d.targetNo, d.diskLost = o.kind, o.targetNo, pl.lostWithDisk(c) != ""
+		d.kind, d.targetNo = o.kind, o.targetNo
 		if cause := pl.cause(c); cause != "" {
 			d.Why = cause + ": " + d.Why
 		}
-		if pl.members[heldKey{pl.p.No, c.Key}].fate == suspect && pl.livesOn(c) == "" {
+		if pl.members[heldKey{pl.p.No, c.Key}].fate == suspect {
 			d.Why += "; if its disk has failed, `" + pl.p.RestoreCommand() + "` copies it back"
 		}
 		if d.Dropped || d.byHand && d.Copies > 0 {
@@ -326,8 +322,6 @@ func (pl *planner) decide(c *copies.Content) Decision {
 		d.Verdict, d.Why = Due, o.why
 	case o.why != "":
 		d.Verdict, d.Why = Waiting, o.why
-	case pl.awaitedDrift(c) != "":
-		d.Verdict, d.Why = Waiting, pl.awaitedDrift(c)
 	case pl.missesDisk(c):
 		d.Verdict, d.Why = Waiting, copiesText(d.Copies)+c.Ages()
 	default:
@@ -345,14 +339,6 @@ func (pl *planner) decide(c *copies.Content) Decision {
 			d.Why += "; the source stays: " + why
 		}
 	}
-	for _, x := range c.Copies {
-		if note := pl.mixedNote(x); note != "" {
-			d.Why += "; " + note
-		}
-	}
-	d.hold(pl.heldRefreshes(c))
-	pl.blameCopy(&d)
-	d.holdRemoval(pl.removal(pl.sourceID(c), copies.RemovalHeld))
 	return d
 }
 
@@ -392,19 +378,19 @@ func (pl *planner) wanted(c *copies.Content) outcome {
 	if c.Independent() == 0 {
 		return pl.nothingSound(c)
 	}
+	if pl.p.backsUp(c.Key) {
+		if due, why := pl.due(c); !due {
+			return waitf("the source stays: %s", why)
+		}
+		return pl.giveUp(c)
+	}
 	if o := pl.keep(c); o != (outcome{}) {
 		if source := pl.p.source(c); o.step == nil && source != nil && source.Downloading() {
 			return downloading(source)
 		}
 		return o
 	}
-	if o := pl.followDeletions(c); o != (outcome{}) {
-		return o
-	}
-	if o := pl.followAttributes(c); o != (outcome{}) {
-		return o
-	}
-	if due, _ := pl.due(c); due && len(pl.heldRefreshes(c)) == 0 {
+	if due, _ := pl.due(c); due {
 		return pl.giveUp(c)
 	}
 	return outcome{}
@@ -431,11 +417,7 @@ func (pl *planner) nothingSound(c *copies.Content) outcome {
 	}
 	if i := slices.IndexFunc(c.Relations, func(r *copies.Relation) bool { return r.JobNo != 0 && r.Lacking() > 0 }); i >= 0 {
 		r := c.Relations[i]
-		lack := r.Lack(c.Name)
-		if pl.claims.Mixed[r.Copy.Location()] != "" {
-			lack += "; a folder of the same name may have displaced them, so look for them with `signalbox versions list PATH`"
-		}
-		return problemf(lostEvicted, r.Copy.Daemon, lack)
+		return problemf(lostEvicted, r.Copy.Daemon, r.Lack(c.Name))
 	}
 	if len(pl.givenUp[c.Key]) > 0 {
 		return problemf("its source was evicted, and no copy is complete any more")
@@ -458,6 +440,8 @@ func (pl *planner) due(c *copies.Content) (bool, string) {
 		return false, "policies do not evict a torrent of which only some files are selected"
 	case source.Summary.GetHoldsTorrents():
 		return false, "policies do not evict the files beside torrents or transferred folders"
+	case slices.ContainsFunc(pl.backups, func(b backups.Status) bool { return b.Ends().Writes(source) }):
+		return false, "it lies in the destination of a backup, which would lose its files"
 	case !source.Sound():
 		return false, "it is not intact, so the copies cannot be checked against it"
 	case slices.ContainsFunc(c.Held, func(r *copies.Relation) bool { return r.Captured.Count == r.Same }):

@@ -71,30 +71,27 @@ func ofContent(column, key string) (condition string, args []any) {
 // stopped (intent 1) restores by itself if its commit overtook the stop, and counts as cancelled.
 const sqlRestored = `(coalesce(j.restore, 0) <> 0 AND j.intent <> 1)`
 
-// selectAttempts leaves out undone refreshes: the next refresh of that copy is held instead of delayed. It also leaves out
-// the previews that failed before a job restored their source.
+// selectAttempts leaves out the previews that failed before a job restored their source.
 func selectAttempts(tx store.Reader, key string) (map[string][]attempt, error) {
 	all := map[string][]attempt{}
 	only, args := ofContent("i.content", key)
 	return all, store.Each(tx, func(row *store.Row) error {
 		var a attempt
 		err := row.Scan(&a.key, &a.policyNo, &a.itemNo, &a.operation, &a.sourceNo, &a.targetNo, &a.resourceID, &a.state, &a.detail, &a.tries, &a.jobNo, &a.endedAt,
-			&a.addOnly, &a.refresh, &a.forAttributes, &a.selection, &a.deferred, &a.otherPatterns, &a.restored, &a.restoredNo, &a.allowsLinks,
+			&a.addOnly, &a.selection, &a.deferred, &a.otherPatterns, &a.restored, &a.restoredNo, &a.allowsLinks,
 			&a.allowsLoss)
 		all[a.key] = append(all[a.key], a)
 		return err
 	}, `SELECT i.content, i.batch_no, i.item_no, i.operation, i.source_daemon_no, i.target_daemon_no, i.request ->> 'resource_id',
 			iif(i.state = 'done' AND j.`+jobsql.Cancelled+`, 'cancelled', i.state), i.detail, i.tries, coalesce(i.job_no, 0), i.ended_at,
-			coalesce(i.request ->> 'add_only', 0), coalesce(i.request ->> 'refresh', 0), coalesce(i.request ->> 'for_attributes', 0),
+			coalesce(i.request ->> 'add_only', 0), 
 			coalesce(i.request ->> 'selection', ''),
-			i.content LIKE 'tree:%' AND (EXISTS (SELECT 1 FROM archive_previews v WHERE v.job_no = i.job_no AND v.summary ->> 'deferred')
-				OR EXISTS (SELECT 1 FROM archive_held_removals r WHERE r.daemon_no = i.source_daemon_no
-					AND r.resource_id = i.request ->> 'resource_id' AND r.state = 'approved' AND r.decided_at >= j.created_at)),
-			i.content LIKE 'tree:%' AND i.`+jobsql.Transfer+` AND i.ended_at IS NOT NULL AND i.request -> 'ignore' IS NOT p.rule -> 'ignore',
+			i.content LIKE 'tree:%' AND EXISTS (SELECT 1 FROM archive_previews v WHERE v.job_no = i.job_no AND v.summary ->> 'deferred'),
+		i.content LIKE 'tree:%' AND i.`+jobsql.Transfer+` AND i.ended_at IS NOT NULL AND i.request -> 'ignore' IS NOT p.rule -> 'ignore',
 			`+sqlRestored+`, (SELECT coalesce(max(e.job_no), 0) FROM archive_jobs e WHERE e.parent_job_no = i.job_no AND e.restore <> 0),
 			coalesce(i.request ->> 'allow_library_links', 0), coalesce(i.request ->> 'allow_attribute_loss', 0)
 		FROM archive_policies p CROSS JOIN archive_batch_items i ON i.batch_no = p.batch_no LEFT JOIN archive_jobs j ON j.job_no = i.job_no
-		WHERE i.content <> '' AND (i.ended_at IS NULL OR coalesce(j.ended_at, i.ended_at) > p.forgiven_at) AND NOT `+jobsql.Undone+only+`
+		WHERE i.content <> '' AND (i.ended_at IS NULL OR coalesce(j.ended_at, i.ended_at) > p.forgiven_at) `+only+`
 			AND NOT (i.state = 'failed' AND i.job_no IS NULL AND EXISTS (SELECT 1 FROM archive_copies c
 				WHERE c.daemon_no = i.source_daemon_no AND c.resource_id = i.request ->> 'resource_id' AND c.verified_at > i.ended_at))
 		ORDER BY i.item_no`, args...)
@@ -125,13 +122,13 @@ const sqlBroughtBack = `SELECT DISTINCT j.job_no, e.resource_id FROM archive_job
 // selectPastEvictions reads them from the first that was restored, in order. A transfer back counts as a restored eviction.
 func selectPastEvictions(tx store.Reader) ([]pastEviction, error) {
 	return store.All(tx, func(row *store.Row) (e pastEviction, err error) {
-		err = row.Scan(&e.jobNo, &e.parentNo, &e.source.daemonNo, &e.source.path, &e.restored, &e.createdAt, &e.endedAt)
+		err = row.Scan(&e.jobNo, &e.source.daemonNo, &e.source.path, &e.restored, &e.createdAt, &e.endedAt)
 		return e, err
 	}, `WITH back AS MATERIALIZED (`+sqlBroughtBack+`)
-		SELECT j.job_no, 0, j.target_daemon_no, back.resource_id, 1, j.created_at, coalesce(j.ended_at, ?1)
+		SELECT j.job_no, j.target_daemon_no, back.resource_id, 1, j.created_at, coalesce(j.ended_at, ?1)
 		FROM back CROSS JOIN archive_jobs j USING (job_no)
 		UNION ALL
-		SELECT j.job_no, coalesce(j.parent_job_no, 0), coalesce(j.source_daemon_no, 0), coalesce(j.request ->> 'resource_id', ''),
+		SELECT j.job_no,  coalesce(j.source_daemon_no, 0), coalesce(j.request ->> 'resource_id', ''),
 			`+sqlRestored+`, j.created_at, coalesce(j.ended_at, ?1)
 		FROM archive_jobs j WHERE j.job_no >= (SELECT min(j.job_no) FROM archive_jobs j WHERE `+sqlRestored+` OR j.job_no IN (SELECT job_no FROM back))
 			AND j.`+jobsql.Evict+` AND (`+sqlRestored+` OR j.committed = 1 AND j.restore = 0 AND NOT j.`+jobsql.Cancelled+`)

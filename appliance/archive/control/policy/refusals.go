@@ -20,7 +20,7 @@ func (s *Service) foreseeRefusals(ctx context.Context, plan *Plan) {
 	unchecked := 0
 	for i := range plan.Decisions {
 		d := &plan.Decisions[i]
-		if d.Verdict != Due || d.Step.Request.Operation != evict || isFolderKey(d.Key) {
+		if d.Verdict != Due || d.Step == nil || d.Step.Request.Operation != evict || isFolderKey(d.Key) {
 			continue
 		}
 		req := d.Step.Request

@@ -6,15 +6,13 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/archive"
-	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/backups"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
-	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
 	"signalbox/store"
@@ -32,28 +30,12 @@ func (p *Policy) RestoreCommand() string {
 type Restoration struct {
 	Target *batch.Machine
 	From   []Shipment
+	// Restores add the missing files of each root that has a backup.
+	Restores []backups.Request
 	// Unavailable names the content of which no daemon that is online has an intact copy.
 	Unavailable []string
-	// Partial tells of what the target has lost and a batch cannot bring back, such as the files of a folder that exists again.
-	Partial []string
-	// Incomplete are those among Partial that a restore of the missing files cures.
-	Incomplete []IncompleteFolder
 	// Unknown says why the source may have lost more than the policy knows of.
 	Unknown []string
-}
-
-// IncompleteFolder is a copy that has files which its source has lost.
-type IncompleteFolder struct {
-	From       *batch.Machine
-	ResourceID string
-	Root       string // of the source
-	Text       string // as in Restoration.Partial
-}
-
-// restorePlanner also knows which copies no restore uses unasked.
-type restorePlanner struct {
-	*planner
-	changed map[copies.Location]string
 }
 
 // Shipment is what one daemon sends to one root.
@@ -62,8 +44,6 @@ type Shipment struct {
 	// Root is where the folders came from; "" if that is not known, or the target has no such root.
 	Root      string
 	Resources []string
-	// Folders are those of the resources that can come back as any other restore does.
-	Folders []string
 	// Gaps name the files that its copies do not have as the source last had them.
 	Gaps []string
 }
@@ -83,9 +63,11 @@ func (s *Service) Restoration(ctx context.Context, ref string, to uuid.UUID) (r 
 	if err != nil {
 		return r, err
 	}
-	r.Target = w.machine(cmp.Or(to, p.Rule.Source))
-	if r.Target.No == 0 {
+	if r.Target = w.machine(cmp.Or(to, p.Rule.Source)); r.Target.No == 0 {
 		return r, fault.Field("to", "must name the daemon to restore to, since the policy's source is forgotten")
+	}
+	if r.Restores = w.restoresOf(p, r.Target); p.Rule.Backup != nil {
+		return r, nil
 	}
 	// By an older inventory, a new disk would seem to have everything.
 	if err := s.ask(ctx, r.Target.ID, resources()); err != nil {
@@ -95,164 +77,142 @@ func (s *Service) Restoration(ctx context.Context, ref string, to uuid.UUID) (r 
 	if w, err = s.loadCompared(ctx, find); err != nil {
 		return r, err
 	}
-	w = w.within(p)
-	pl, chosen := &restorePlanner{planner: w.planner(p)}, map[string]bool{}
-	if pl.changed, err = s.o.Copies.ChangedOutside(ctx); err != nil {
-		return r, err
+	pl := w.planner(p)
+	pl.addShipments(&r)
+	r.Unknown = append(r.Unknown, pl.unknowns(r.Target)...)
+	return r, nil
+}
+
+// restoresOf has one for each source root. After a large change, it takes the state before that.
+func (w *world) restoresOf(p *Policy, target *batch.Machine) (list []backups.Request) {
+	byPath := map[string]backups.Request{}
+	for _, b := range w.backupsOf(p) {
+		q := backups.Request{Path: b.Source(), To: target.ID, AddOnly: true, AsOf: b.Pinned.At}
+		if b.From.No == 0 && p.Rule.Backup == nil { // its name is no longer known
+			q.Path = b.SourceRoot
+		}
+		if other, found := byPath[q.Path]; !b.Replicates && (!found || q.AsOf.After(other.AsOf)) {
+			byPath[q.Path] = q
+		}
 	}
+	return slices.SortedFunc(maps.Values(byPath), func(a, b backups.Request) int { return cmp.Compare(a.Path, b.Path) })
+}
+
+func (pl *planner) addShipments(r *Restoration) {
 	// By resource, because a folder is a member once for each state that a copy has.
-	unavailable, refused := map[string]string{}, map[string]string{}
-	for _, own := range w.contents {
-		m, member := w.members[heldKey{p.No, own.Key}]
-		there := own.At(r.Target.No)
-		if !member || m.fate == deleted || w.successor(p, m) != "" && r.Target.ID == p.Rule.Source || there != nil && there.Sound() || chosen[m.resourceID] {
+	chosen, unavailable := map[string]bool{}, map[string]string{}
+	for _, c := range pl.contents {
+		m, member := pl.members[heldKey{pl.p.No, c.Key}]
+		if there := c.At(r.Target.No); !member || m.fate == deleted || pl.p.backsUp(c.Key) || there != nil && there.Sound() || chosen[m.resourceID] {
 			continue
 		}
-		x, gaps := pl.restoreFrom(own, m, r.Target.No)
+		x, gaps := pl.restoreFrom(c, m, r.Target.No)
 		if x == nil {
-			unavailable[m.resourceID] = own.Name
-			continue
-		}
-		if text := pl.changed[x.Location()]; text != "" {
-			refused[m.resourceID] = text + "; to restore it all the same, run " + pl.restoreCommand(x.Location(), x, r.Target)
+			unavailable[m.resourceID] = c.Name
 			continue
 		}
 		chosen[m.resourceID] = true
 		delete(unavailable, m.resourceID)
-		delete(refused, m.resourceID)
-		root := pl.homeRoot(x, r.Target)
+		root := pl.rootOf(r.Target.No, m, c)
 		i := slices.IndexFunc(r.From, func(s Shipment) bool { return s.Daemon.No == x.DaemonNo && s.Root == root })
 		if i < 0 {
-			i, r.From = len(r.From), append(r.From, Shipment{Daemon: w.machines[x.DaemonNo], Root: root})
+			i, r.From = len(r.From), append(r.From, Shipment{Daemon: pl.machines[x.DaemonNo], Root: root})
 		}
-		r.From[i].Resources = append(r.From[i].Resources, x.ResourceID)
-		if archive.IsFolderID(x.ResourceID) && !isTorrent(own) && w.servesLatest(x) {
-			r.From[i].Folders = append(r.From[i].Folders, x.ResourceID)
-		}
-		r.From[i].Gaps = append(r.From[i].Gaps, gaps...)
+		r.From[i].Resources, r.From[i].Gaps = append(r.From[i].Resources, x.ResourceID), append(r.From[i].Gaps, gaps...)
 	}
 	// Folders without a root of their own come last, so that they cannot take the place of another.
 	slices.SortStableFunc(r.From, func(a, b Shipment) int { return cmp.Compare(b.Root, a.Root) })
 	r.Unavailable = slices.Sorted(maps.Values(unavailable))
-	r.Unknown = append(r.Unknown, pl.unknowns(r.Target)...)
-	r.Unknown = append(r.Unknown, pl.otherBackups(len(r.From) > 0)...)
-	r.Partial = slices.Collect(maps.Values(refused))
-	if r.Target.ID == p.Rule.Source {
-		pl.addPartialFolders(&r)
-		pl.addLostTwins(&r)
-		r.Partial = slices.AppendSeq(r.Partial, maps.Values(pl.lostRemainders()))
-	}
-	slices.Sort(r.Partial)
-	slices.SortFunc(r.Incomplete, func(a, b IncompleteFolder) int { return cmp.Compare(a.Text, b.Text) })
-	return r, nil
 }
 
-// ownersPath names a place so that `versions restore` takes it for no other.
-func (w *world) ownersPath(at copies.Location) string {
-	return human.ShellWord(archive.OwnersPath(w.machines[at.DaemonNo].Name, w.rootAt(at).GetPath(), at.Path))
-}
-
-func (w *world) restoreCommand(at copies.Location, from *copies.Copy, to *batch.Machine) string {
-	return fmt.Sprintf("`signalbox versions restore %s --from %s --to %s`", w.ownersPath(at), human.ShellWord(from.Daemon), human.ShellWord(to.Name))
-}
-
-// canComplete reports a copy from which missing files can be added now, and without a user's choice.
-func (pl *restorePlanner) canComplete(x *copies.Copy) bool {
-	return x.Online && x.Sound() && pl.servesLatest(x) && pl.changed[x.Location()] == "" && pl.claims.Mixed[x.Location()] == ""
-}
-
-func (pl *restorePlanner) addIncomplete(r *Restoration, from *copies.Copy, root, text string) {
-	if slices.Contains(r.Partial, text) {
-		return
-	}
-	r.Partial = append(r.Partial, text)
-	if pl.canComplete(from) {
-		r.Incomplete = append(r.Incomplete, IncompleteFolder{From: pl.machines[from.DaemonNo], ResourceID: from.ResourceID, Root: root, Text: text})
-	}
-}
-
-// servesLatest reports a copy whose daemon knows archive.Latest.
-func (w *world) servesLatest(x *copies.Copy) bool { return w.can(x.DaemonNo, archive.CapVersions) }
-
-// addPartialFolders finds the folders whose lost files nobody is known to have deleted, such as one that was created again on a new disk.
-func (pl *restorePlanner) addPartialFolders(r *Restoration) {
-	sourceNo := pl.machine(pl.p.Rule.Source).No
-	for at, m := range pl.folders.byID {
-		if at.daemonNo != sourceNo || !pl.p.selects(m.Copy) {
-			continue
+// restoreFrom is the copy of a member that can be read now and lacks the fewest files, with what the user should know about it; nil if
+// there is none.
+func (pl *planner) restoreFrom(c *copies.Content, m member, targetNo int64) (_ *copies.Copy, gaps []string) {
+	list, lacks := slices.Clone(c.Copies), map[*copies.Copy]folder.Difference{}
+	for _, r := range pl.folders.bySource[sourceResource{pl.p.No, m.resourceID}] {
+		if x := pl.folders.byID[spot{r.CopyDaemonNo, r.CopyResourceID}].Copy; x != nil {
+			list, lacks[x] = append(list, x), r.Difference
 		}
-		held := len(pl.awaitingApproval(sourceResource{pl.p.No, at.path})) > 0
-		if !held && !pl.onNewDisk(pl.p, at.path) {
-			continue
-		}
-		fuller := slices.DeleteFunc(slices.Clone(m.Content.Relations), func(x *copies.Relation) bool {
-			return x.PolicyNo != pl.p.No || x.ResourceID != at.path || x.Renamed || x.Deleted.Count == 0
-		})
-		if len(fuller) == 0 {
-			continue
-		}
-		best := slices.MinFunc(fuller, func(a, b *copies.Relation) int {
-			return cmp.Or(trueLast(!pl.canComplete(a.Copy), !pl.canComplete(b.Copy)), b.Deleted.Count-a.Deleted.Count)
-		})
-		pl.addIncomplete(r, best.Copy, m.Copy.Summary.GetContentRootId(), fmt.Sprintf("%s exists at %s, but lacks %s; `signalbox versions restore %s` adds them from %s",
-			batch.PathOf(m.Copy.Summary), m.Copy.Daemon, best.Deleted.Text(inventory.NameOf(m.Copy.Summary)), pl.ownersPath(m.Copy.Location()), best.Copy.Daemon))
 	}
+	list = slices.DeleteFunc(list, func(x *copies.Copy) bool {
+		return !x.Sound() || !x.Online || x.DaemonNo == targetNo || x.DaemonID == pl.p.Rule.Source
+	})
+	if len(list) == 0 {
+		return nil, nil
+	}
+	best := slices.MinFunc(list, func(a, b *copies.Copy) int {
+		x, y := lacks[a], lacks[b]
+		return cmp.Or(x.Lacking()+x.Unfit.Count-y.Lacking()-y.Unfit.Count, trueLast(!pl.p.Rule.names(a.DaemonID), !pl.p.Rule.names(b.DaemonID)))
+	})
+	d := lacks[best]
+	if text := d.Gaps(c.Name); text != "" {
+		gaps = append(gaps, "the copy at "+best.Daemon+" "+text)
+	}
+	if d.Extra.Count > 0 {
+		gaps = append(gaps, fmt.Sprintf("the copy at %s also has %s that the source no longer had", best.Daemon, d.Extra.Text(c.Name)))
+	}
+	return best, gaps
 }
 
-// addLostTwins finds the folders that a new disk lacks while an equal one has survived in another root. They count as one content.
-func (pl *restorePlanner) addLostTwins(r *Restoration) {
-	for _, claims := range pl.claims.To {
-		for _, c := range claims {
-			if len(claims) < 2 || pl.exists(c.Source) || !c.MadeBefore(pl.rootAt(c.Source)) {
-				continue
+func trueLast(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return 1
+	}
+	return -1
+}
+
+// unknowns say why a restore by the policy's records may miss something. A policy on a new server has no records at all.
+func (pl *planner) unknowns(target *batch.Machine) (list []string) {
+	for _, m := range pl.daemons {
+		switch strays := pl.straysAt(m, target); {
+		case m.No == target.No || m.ID == pl.p.Rule.Source:
+		case pl.listed[m.No].IsZero():
+			list = append(list, fmt.Sprintf("daemon %s has not listed its content yet", m.Name))
+		case len(pl.backupsOf(pl.p)) > 0:
+		case strays.Count > 0:
+			list = append(list, fmt.Sprintf("%s has %s that %s lacks and the policy has no record of (%s); `signalbox versions restore` brings "+
+				"back what was backed up, and `signalbox batches transfer` the rest", m.Name,
+				human.Plural(strays.Count, "file or folder", "files or folders"), target.Name, strays.Names("")))
+		case pl.unhashed[m.No].Count() > 0:
+			list = append(list, fmt.Sprintf("daemon %s is still hashing %s; try again later", m.Name, human.Count(pl.unhashed[m.No].Count(), "folder")))
+		}
+	}
+	for _, c := range pl.contents {
+		for _, r := range c.Relations {
+			if r.PolicyNo == pl.p.No && r.DaemonNo == target.No && r.Adopted && r.Extra.Count > 0 && !pl.p.Rule.Refresh {
+				list = append(list, fmt.Sprintf("the copy at %s has %s that %s lacks; unless they were deleted on purpose, %s adds them", r.Copy.Daemon,
+					r.Extra.Text(c.Name), target.Name, copies.TransferCommand(r.Copy.Daemon, r.CopyResourceID, target.Name, c.At(target.No).Summary)))
 			}
-			twin, copied := pl.twinOf(c), pl.folders.byID[spot{c.Copy.DaemonNo, c.Copy.ResourceID()}].Copy
-			if twin == nil || copied == nil || twin.DaemonNo != c.Source.DaemonNo || twin.DaemonNo != r.Target.No {
-				continue
-			}
-			root, below, _ := strings.Cut(c.Source.Path, "/")
-			pl.addIncomplete(r, copied, root, fmt.Sprintf("%s is missing at %s, where %s has the same files; `signalbox versions restore %s --root %s` brings it back",
-				c.Source.Path, twin.Daemon, batch.PathOf(twin.Summary), human.ShellWord(below), root))
 		}
 	}
+	var lost folder.Group
+	for _, key := range slices.Sorted(maps.Keys(pl.absent)) {
+		m, member := pl.members[heldKey{pl.p.No, key}]
+		if member && !pl.isListed(key) && m.fate != deleted && pl.folders.byID[spot{target.No, m.resourceID}].Copy == nil {
+			lost.Add(pl.absent[key][0].Name, 0)
+		}
+	}
+	if lost.Count > 0 {
+		list = append(list, "no daemon lists a copy of "+lost.Names(""))
+	}
+	return list
 }
 
-// lostRemainders tells, by resource, of the partly evicted folders that a new disk lacks. Their copy counts as the evicted content, so
-// no member stands for the files that had stayed.
-func (pl *planner) lostRemainders() map[string]string {
-	lost := map[string]string{}
-	for _, r := range pl.folders.orphans[pl.p.No] {
-		copied := pl.folders.byID[spot{r.CopyDaemonNo, r.CopyResourceID}].Content
-		isRemainder := r.Same > 0 && len(pl.givenUp[r.Key]) == 0 && pl.evictedByHand(pl.p, copied)
-		if !isRemainder || !pl.onNewDisk(pl.p, r.ResourceID) {
+// straysAt finds the folders at a daemon that no policy has copied there, and that the target lacks.
+func (pl *planner) straysAt(m, target *batch.Machine) (strays folder.Group) {
+	for _, c := range pl.contents {
+		x := c.At(m.No)
+		if x == nil || isTorrent(c) || len(pl.folders.byCopy[spotOf(x)]) > 0 || copies.NoContent(x.Summary) {
 			continue
 		}
-		source := pl.claimsOf(pl.p, r.ResourceID)[0]
-		lost[r.ResourceID] = fmt.Sprintf("%s had %s not evicted, and the new disk of %s lacks them; `signalbox versions restore %s` brings back "+
-			"the whole folder", source.Source.Path, human.Plural(r.Same, "file that was", "files that were"), source.SourceDaemon, pl.ownersPath(source.Source))
-	}
-	return lost
-}
-
-// lostRemainder is that problem for the evicted content; "" if it has none.
-func (pl *planner) lostRemainder(c *copies.Content) string {
-	if pl.remainders == nil {
-		pl.remainders = pl.lostRemainders()
-	}
-	for _, g := range pl.givenUp[c.Key] {
-		if text := pl.remainders[g.resourceID]; text != "" {
-			return text
+		_, member := pl.members[heldKey{pl.p.No, c.Key}]
+		atTarget := slices.ContainsFunc(pl.folders.byName[c.Name], func(y *copies.Copy) bool { return y.DaemonNo == target.No })
+		if !member && !atTarget && !pl.hashingAt(target, c.Name) && (batch.Selection{Exclude: pl.p.Rule.Selection.Exclude}).Fits(x.Summary) {
+			strays.Add(c.Name, 0)
 		}
 	}
-	return ""
-}
-
-// homeRoot is the Root of the shipment for a copy. One that several folders have written to has none.
-func (pl *planner) homeRoot(x *copies.Copy, target *batch.Machine) string {
-	root, _ := pl.claims.Original(x.Location(), pl.machine(pl.p.Rule.Source).No).Dir()
-	exists := slices.ContainsFunc(pl.roots[target.No], func(e *pb.StorageEntry) bool { return e.GetRootId() == root })
-	if !exists || pl.claims.Mixed[x.Location()] != "" {
-		return ""
-	}
-	return root
+	return strays
 }

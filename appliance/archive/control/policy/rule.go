@@ -61,8 +61,8 @@ type Rule struct {
 	On           []Place         `json:"on,omitempty"`            // each must have one
 	To           []Place         `json:"to,omitempty"`            // where further ones may go; empty: wherever a route leads
 	GiveUp       *GiveUp         `json:"give_up,omitempty"`       // nil: never
-	Refresh      bool            `json:"refresh,omitempty"`       // copies follow a source that changes
-	RefreshLimit int             `json:"refresh_limit,omitempty"` // percent; 0: the default, see unusual
+	Refresh      bool            `json:"refresh,omitempty"`       // folders get backups, and not copies that are only added to
+	RefreshLimit int             `json:"refresh_limit,omitempty"` // percent; 0: the default
 	LeaveStopped bool            `json:"leave_stopped,omitempty"` // torrents are not started at their copies
 	KeepFree     uint64          `json:"keep_free,omitempty"`
 	Hours        string          `json:"hours,omitempty"`

@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/backups"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
@@ -34,7 +35,7 @@ func (s *Service) Run(ctx context.Context) error {
 		default:
 		}
 	}
-	for _, key := range []any{batch.Key{}, archive.JobStatesKey{}, archive.DaemonsKey{}, copies.AbsencesKey{}, copies.ComparisonsKey{}} {
+	for _, key := range []any{batch.Key{}, archive.JobStatesKey{}, archive.DaemonsKey{}, copies.AbsencesKey{}, copies.ComparisonsKey{}, backups.Key{}} {
 		defer s.o.Hub.Notify(key, wake).Stop()
 	}
 	loop.Loop{Clock: s.o.Clock, Hint: hint, Trouble: s.o.Trouble, Pause: 5 * time.Second, MaxPause: 5 * time.Minute,
@@ -77,11 +78,10 @@ func (s *Service) turn(ctx context.Context, wake func()) (next time.Time, err er
 		next = w.now.Add(firstLook)
 	}
 	for _, p := range w.policies {
-		if !p.Enabled || p.Rule.Backup != nil {
+		if !p.Enabled {
 			continue
 		}
 		plan := w.plan(p)
-		next = batch.Earlier(next, w.postpone(p, plan))
 		for i := range plan.Decisions {
 			next = batch.Earlier(next, plan.Decisions[i].RetryAt)
 		}
@@ -89,6 +89,10 @@ func (s *Service) turn(ctx context.Context, wake func()) (next time.Time, err er
 			return next, err
 		}
 	}
+	if len(w.backups) > 0 { // some troubles begin with time alone
+		next = batch.Earlier(next, w.now.Add(time.Hour))
+	}
+	s.look(ctx, s.written(w))
 	next = batch.Earlier(next, s.glanceAt(ctx, w))
 	s.rest(ctx, time.Duration(len(w.contents))*restEach)
 	return next, nil
@@ -118,12 +122,12 @@ func (w *world) difference(p *Policy, plan Plan) (drop []int64, add []batch.Item
 		for _, a := range list { // the preview of an item lists its folder anew, which must not drop the item
 			keep[a.itemNo] = d.comparing && a.operation == transfer
 		}
-		if s == nil || d.postponed {
+		if s == nil {
 			continue
 		}
 		if i := slices.IndexFunc(list, func(a attempt) bool {
 			return a.policyNo == p.No && a.state == batch.Queued && a.operation == s.Request.Operation && a.sourceNo == s.Source.No &&
-				a.targetNo == s.Target.No && a.resourceID == s.Request.ResourceID && a.refresh == s.Request.Refresh
+				a.targetNo == s.Target.No && a.resourceID == s.Request.ResourceID && a.addOnly == s.Request.AddOnly
 		}); i >= 0 {
 			keep[list[i].itemNo] = true
 			continue
@@ -147,18 +151,23 @@ func (w *world) awaitsHashing(a attempt) bool {
 		mayBeHashing(w.unhashed[a.sourceNo], a.resourceID)
 }
 
+// write does nothing if a user has changed the policy since it was read.
+func (s *Service) write(ctx context.Context, p *Policy, fn func(*store.Tx, *Policy) error) error {
+	return s.update(ctx, func(tx *store.Tx, now *world) error {
+		if current, err := now.find(p.ID.String()); err == nil && current.Enabled && current.Revision == p.Revision {
+			return fn(tx, current)
+		}
+		return nil
+	})
+}
+
 // carryOut writes only what differs, since each write wakes the next plan.
 func (s *Service) carryOut(ctx context.Context, w *world, p *Policy, plan Plan) error {
-	write := func(fn func(*store.Tx, *Policy) error) error {
-		return s.update(ctx, func(tx *store.Tx, now *world) error {
-			if current, err := now.find(p.ID.String()); err == nil && current.Enabled && current.Revision == p.Revision {
-				return fn(tx, current)
-			}
-			return nil // a person has changed it meanwhile
-		})
+	if err := s.keepBackups(ctx, w, p, plan.pairs); err != nil {
+		return err
 	}
 	for changes := range slices.Chunk(slices.Concat(w.unstored[p.No], w.trackBacklog(p, plan)), slice) {
-		if err := write(func(tx *store.Tx, _ *Policy) (err error) {
+		if err := s.write(ctx, p, func(tx *store.Tx, _ *Policy) (err error) {
 			for _, m := range changes {
 				err = cmp.Or(err, putMember(tx, p.No, m))
 			}
@@ -167,30 +176,12 @@ func (s *Service) carryOut(ctx context.Context, w *world, p *Policy, plan Plan) 
 			return err
 		}
 	}
-	for claims := range slices.Chunk(w.planner(p).supersededClaims(), slice) {
-		if err := write(func(tx *store.Tx, _ *Policy) (err error) {
-			for _, c := range claims {
-				err = cmp.Or(err, copies.DeleteClaim(tx, c))
-			}
-			return err
-		}); err != nil {
-			return err
-		}
-	}
-	for _, h := range w.endedHolds[p.No] {
-		if err := write(func(tx *store.Tx, _ *Policy) error { return deleteRefreshHold(tx, h) }); err != nil {
-			return err
-		}
-	}
-	if err := s.storeRootHolds(w, p, write); err != nil {
-		return err
-	}
 	s.look(ctx, w.unconfirmed(p)) // the response wakes the next plan; without one the regular inventory decides
 	drop, add := w.difference(p, plan)
 	for len(drop)+len(add) > 0 {
 		d := min(len(drop), slice)
 		a := min(len(add), slice-d)
-		if err := write(func(tx *store.Tx, _ *Policy) (err error) {
+		if err := s.write(ctx, p, func(tx *store.Tx, _ *Policy) (err error) {
 			for _, no := range drop[:d] {
 				err = cmp.Or(err, batch.Drop(tx, p.No, no))
 			}
@@ -203,7 +194,7 @@ func (s *Service) carryOut(ctx context.Context, w *world, p *Policy, plan Plan) 
 		}
 		drop, add = drop[d:], add[a:]
 	}
-	return s.recordUnmet(w, p, plan, write)
+	return s.recordUnmet(ctx, w, p, plan)
 }
 
 // Admit implements batch.Warden. With an eviction it notes which policies go on keeping the content without that copy. The item of a folder
@@ -214,20 +205,13 @@ func (s *Service) Admit(tx *store.Tx, it *batch.Item, jobNo int64, previewed *pb
 		return false, err
 	}
 	key := it.Content
-	if it.Request.Refresh || it.Request.Operation == evict {
-		withRoot, err := selectHeldChange(tx, sourceResource{it.BatchNo, it.Request.ResourceID})
-		if err != nil || withRoot.isOpen() {
-			return false, err
-		}
-		it.Agreed.Approved = it.Request.Refresh && withRoot.approved && withRoot.content == key
-	}
 	if isFolderKey(key) && it.Request.Operation == transfer && it.Request.Source == w.sourceOf(it.BatchNo) { // it may have changed since
 		it.Content = copies.KeyOf(previewed)
 		if key, err = selectFolderKey(tx, it.SourceNo, it.Request.ResourceID); err != nil {
 			return false, err
 		}
 		if key == "" { // and be unhashed again; the preview has just found it, and a copy endangers nothing
-			return true, w.endHold(tx, it)
+			return true, nil
 		}
 	}
 	c, err := contentWithGroup(tx, key)
@@ -238,14 +222,13 @@ func (s *Service) Admit(tx *store.Tx, it *batch.Item, jobNo int64, previewed *pb
 	if err := w.loadHistory(tx, c.Key); err != nil {
 		return false, err
 	}
-	pl := w.planner(w.policies[at])
-	if pl.p.Rule.Backup != nil { // as in its plan
-		w.attempts = filtered(w.attempts, func(a attempt) bool { return a.policyNo != pl.p.No })
+	stored, err := s.o.Backups.Load(tx)
+	for _, b := range stored {
+		w.backups = append(w.backups, backups.Status{Backup: b})
 	}
-	if !pl.admits(c.Among(pl.p.Rule.seesCopy), it) {
-		return false, nil
+	if err != nil || !w.planner(w.policies[at]).admits(c, it) {
+		return false, err
 	}
-	err = w.endHold(tx, it)
 	for _, q := range w.policies {
 		if it.Request.Operation == evict && w.covers(q, c) {
 			err = cmp.Or(err, insertGivenUp(tx, q.No, c.Key, jobNo))

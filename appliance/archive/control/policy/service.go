@@ -35,8 +35,8 @@ type Options struct {
 	Routes        batch.Routes
 	Copies        *copies.Service
 	Backups       *backups.Service
-	// NotifyHeld reports a refresh that waits for approval to the rules for one trigger.
-	NotifyHeld func(tx *store.Tx, p *Policy, folder string) error
+	// NotifyHeld reports a large change that waits for approval to the rules for one trigger.
+	NotifyHeld func(tx *store.Tx, p *Policy, source string) error
 	Trouble    func(error)
 }
 
@@ -45,18 +45,18 @@ type Service struct {
 	o       Options
 	changed chan struct{} // by a user, since the last rest
 
-	waits   waits
-	expired map[spot]time.Time // of ExpireVersions: when it last sent the order for a copy
+	waits waits
 
 	// Of Run's goroutine, by daemon.
 	failedLook map[int64]time.Time
 	lastGlance map[int64]time.Time
 	watches    map[int64]*wake.Watch
+	listedFor  map[uuid.UUID]backups.Snapshot // by backup; see written
 }
 
 // New makes a Service, which becomes the warden of the queue. Run does its work.
 func New(o Options) *Service {
-	s := &Service{o: o, changed: make(chan struct{}, 1), expired: map[spot]time.Time{},
+	s := &Service{o: o, changed: make(chan struct{}, 1), listedFor: map[uuid.UUID]backups.Snapshot{},
 		failedLook: map[int64]time.Time{}, lastGlance: map[int64]time.Time{}, watches: map[int64]*wake.Watch{},
 	}
 	o.Queue.SetWarden(s)
@@ -133,11 +133,12 @@ func (s *Service) All(ctx context.Context) (list []*Policy, err error) {
 	return list, err
 }
 
-// Plan says what the policy would do now, by what the daemons told last, and changes nothing. With fresh they are asked first.
+// Plan says what the policy would do now, by what the daemons told last, and queues nothing. With fresh they are asked first, and
+// the backups of an enabled policy run.
 func (s *Service) Plan(ctx context.Context, ref string, fresh bool) (v View, plan Plan, err error) {
 	var failures []string
 	if fresh {
-		if failures, err = s.lookFor(ctx, ref); err != nil {
+		if failures, err = s.rescan(ctx, ref); err != nil {
 			return v, plan, err
 		}
 	}
@@ -167,6 +168,25 @@ func (s *Service) Plan(ctx context.Context, ref string, fresh bool) (v View, pla
 	}
 	plan.Notes.Add(append(trash, failures...)...)
 	return v, plan, nil
+}
+
+// rescan tells of the daemons that did not respond.
+func (s *Service) rescan(ctx context.Context, ref string) (failures []string, err error) {
+	v, err := s.Show(ctx, ref)
+	if err == nil {
+		failures, err = s.lookFor(ctx, ref)
+	}
+	if err != nil || !v.Enabled || !v.Rule.Refresh {
+		return failures, err
+	}
+	w, err := s.load(ctx, anyWorld)
+	if err == nil {
+		err = s.runBackups(ctx, w, &v.Policy)
+	}
+	if err != nil || !v.Rule.evictsFolders() {
+		return failures, err
+	}
+	return s.lookFor(ctx, ref) // evictions go by what the backups have written
 }
 
 // Create stores a policy, which does nothing until it is enabled. Conflict: the name is taken.
@@ -206,8 +226,7 @@ func (w *world) completeRule(p *Policy, r *Rule) error {
 	if r.Ignore == nil {
 		r.Ignore = p.Rule.Ignore
 	}
-	r.inheritBackup(&p.Rule)
-	if err := r.complete(); err != nil {
+	if err := cmp.Or(r.inheritBackup(&p.Rule), r.complete()); err != nil {
 		return err
 	}
 	if w.machine(r.Source).No == 0 {
@@ -228,12 +247,19 @@ func (s *Service) setRule(tx *store.Tx, w *world, p *Policy, r Rule) error {
 		return err
 	}
 	if p.Rule.Source != r.Source {
-		if err := cmp.Or(deleteMembers(tx, p.No), copies.ForgetComparisons(tx, p.No)); err != nil {
+		if err := deleteMembers(tx, p.No); err != nil {
 			return err
 		}
 	}
-	if err := cmp.Or(deleteRefreshHolds(tx, p.No), deleteHeldChanges(tx, p.No)); err != nil { // the new rule judges them again
-		return err
+	if p.Rule.Source != r.Source || r.Refresh {
+		if err := copies.ForgetComparisons(tx, p.No); err != nil {
+			return err
+		}
+	}
+	if r.Backup == nil && (p.Rule.Source != r.Source || !r.Refresh) {
+		if err := s.o.Backups.Keep(tx, p.No, nil); err != nil {
+			return err
+		}
 	}
 	if err := s.o.Copies.RenewComparisons(tx, p.No); err != nil {
 		return err
@@ -339,14 +365,20 @@ func (s *Service) Disable(ctx context.Context, ref string) error {
 	})
 }
 
-// Retry ends every wait that earlier failures and cancellations have caused. It approves no held refresh.
+// Retry ends every wait that earlier failures and cancellations have caused. It approves no large change.
 func (s *Service) Retry(ctx context.Context, ref string) error {
 	return s.change(ctx, ref, func(tx *store.Tx, _ *world, p *Policy) error {
 		if err := forgive(tx, p.No); err != nil {
 			return err
 		}
-		if err := recheckRefreshHolds(tx, p.No); err != nil {
+		all, err := s.o.Backups.Load(tx)
+		if err != nil {
 			return err
+		}
+		for _, b := range all {
+			if b.Policy.No == p.No && b.Failure.Count+len(b.Problems) > 0 {
+				tx.Hint(func() { s.o.Backups.Retry(b) })
+			}
 		}
 		if err := s.o.Copies.RenewComparisons(tx, p.No); err != nil {
 			return err
@@ -356,29 +388,27 @@ func (s *Service) Retry(ctx context.Context, ref string) error {
 }
 
 // Forget has the policy no longer keep content that was evicted and has no sound copy, or that its source has dropped and that
-// lacks a copy which cannot be made. It ends the alerts about that content.
+// lacks a copy which cannot be made. It ends the alerts about that content, and about what its backups have lost.
 func (s *Service) Forget(ctx context.Context, ref string) error {
 	_, plan, err := s.Plan(ctx, ref, false)
 	if err != nil {
 		return err
 	}
-	return s.change(ctx, ref, func(tx *store.Tx, w *world, p *Policy) error {
-		names := map[string]bool{}
+	return s.change(ctx, ref, func(tx *store.Tx, _ *world, p *Policy) error {
 		for _, d := range plan.Decisions {
-			if !d.Lost {
+			if !d.Lost || d.backup != "" {
 				continue
 			}
-			names[d.Name] = true
 			if err := copies.DismissIncomplete(tx, d.Key); err != nil {
 				return err
 			}
 			if d.Dropped && d.Copies == 0 && d.Key != "" {
-				if err := copies.DismissAt(tx, d.Key, p.Rule.sees); err != nil {
+				if err := copies.DismissAll(tx, d.Key); err != nil {
 					return err
 				}
 			}
 			if d.Dropped {
-				if err := forgetMember(tx, p, &d); err != nil {
+				if err := putMember(tx, p.No, memberChange{key: d.Key}); err != nil {
 					return err
 				}
 			}
@@ -392,17 +422,8 @@ func (s *Service) Forget(ctx context.Context, ref string) error {
 				return err
 			}
 		}
-		return copies.DismissDeletions(tx, w.machine(p.Rule.Source).No, names)
+		return s.o.Backups.Forget(tx, p.No)
 	})
-}
-
-// forgetMember takes a suspected loss of a backup for a deletion, so that restores leave it out as they do others.
-func forgetMember(tx *store.Tx, p *Policy, d *Decision) error {
-	if m := d.member; p.Rule.Backup != nil && d.Copies > 0 && !d.corrupt && m.fate == suspect && m.successor == "" {
-		m.fate = deleted
-		return putMember(tx, p.No, memberChange{key: d.Key, member: m})
-	}
-	return putMember(tx, p.No, memberChange{key: d.Key})
 }
 
 // Remove deletes a policy. Copies stay, and it is stopped as by Disable.

@@ -18,7 +18,6 @@ import (
 type openTransfer struct {
 	no                 int64
 	id                 uuid.UUID
-	policy             string // its ID; "" for a user's job
 	sourceNo, targetNo int64
 	lends              bool // see job.SQLLendsSource
 	held               bool
@@ -110,21 +109,15 @@ func (pl *planner) behindTransfers(c *copies.Content, o outcome, busy bool) outc
 		}
 		return o
 	}
-	isOwn := t.policy == pl.p.ID.String()
 	switch {
 	case pl.mayOvertake(t):
 		if o.step != nil && !evicts {
 			return o
 		}
-	case !busy && (o.step == nil || pl.p.Rule.Backup == nil): // such a step is put off, and reported if that lasts
+	case !busy: // such a step is put off, and reported if that lasts
 		return o
 	}
-	blocked := outcome{why: pl.obstacleText(t), behind: t}
-	// The alerts about that job do not tell that a backup is falling behind.
-	if pl.p.Rule.Backup != nil && !isOwn && pl.lacksCopy(c) && pl.machine(pl.p.Rule.Source).Online {
-		blocked.problem, blocked.kind = blocked.why, jobBlocked
-	}
-	return blocked
+	return outcome{why: pl.obstacleText(t), behind: t}
 }
 
 // awaitsRemovable reports a transfer whose target is away and may be, which has a limit of its own.

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -27,11 +28,11 @@ const (
 	wrongPath     TroubleKind = "path"
 	refreshHeld   TroubleKind = "held"
 	copyDamaged   TroubleKind = "damaged"
-	recordFailed  TroubleKind = "record"
+	backupChanged TroubleKind = "changed"
 )
 
 var troubleTexts = map[TroubleKind]string{noSpace: ": a target has no space", jobFailed: ": a job has failed", jobBlocked: ": a job cannot start",
-	refreshHeld: ": a refresh is held", copyDamaged: ": a copy is missing or corrupt", recordFailed: ": a target cannot write its records",
+	refreshHeld: ": a large change waits for approval", copyDamaged: ": a copy is missing or corrupt", backupChanged: ": a backup was changed or is corrupt",
 	nameCollision: ": two folders have the same name", wrongPath: ": a path or root in its rule is wrong"}
 
 // Suffix ends the title of an alert. It names nothing private.
@@ -40,7 +41,7 @@ func (k TroubleKind) Suffix() string { return troubleTexts[k] }
 // HasOwnAlert reports a kind that is notified under another condition.
 func (k TroubleKind) HasOwnAlert() bool { return k.IsHold() || k == copyDamaged }
 
-// IsHold reports the kind of a refresh that waits for approval.
+// IsHold reports the kind of a large change that waits for approval.
 func (k TroubleKind) IsHold() bool { return k == refreshHeld }
 
 // IsNoSpace reports the kind of a target that is full.
@@ -67,10 +68,8 @@ func (p *Policy) OpenTroubles() map[TroubleKind]Trouble {
 func (pl *planner) kindOf(d *Decision) (TroubleKind, *attempt) {
 	a := pl.lastTrouble(d.Key)
 	switch {
-	case d.kind != otherTrouble:
+	case d.kind != otherTrouble || d.backup != "":
 		return d.kind, nil
-	case len(d.Held) > 0:
-		return refreshHeld, nil
 	case a != nil && a.state == batch.Failed:
 		return jobFailed, a
 	case a != nil:
@@ -88,24 +87,14 @@ type Shortfall struct {
 	Kind    TroubleKind
 	Why     string
 	Since   time.Time // when it became unmet, or met again
-	// TakenSince is when a copy began to take changes that may belong to the hold; zero if it has taken none.
-	TakenSince time.Time
+	// IsBackup: its name is that of the two ends of a backup, or of the source of a large change.
+	IsBackup bool
 
-	// These are of the item that has failed or cannot start, and zero without one. TargetNo is also that of a target without space,
-	// and SourceNo that of a source whose new disk lacks the content.
+	// These are of the item that has failed or cannot start, and zero without one. TargetNo is also that of a target without space.
 	SourceNo, TargetNo int64
 	Job                uuid.UUID
 	jobNo              int64
 }
-
-// IsLostWithDisk reports content that the new disk of its source lacks.
-func (x *Shortfall) IsLostWithDisk() bool { return x.Kind == otherTrouble && x.SourceNo != 0 }
-
-// leftSource is the reason of a Shortfall that is met because its content counts as deleted.
-const leftSource = "it has left the source"
-
-// HasLeftSource reports such a one.
-func (x *Shortfall) HasLeftSource() bool { return x.Verdict == Met && x.Why == leftSource }
 
 // metKept is how long a Shortfall that is met again stays, as the evidence for its all-clear.
 const metKept = day
@@ -140,17 +129,20 @@ func (pl *planner) troubles(unmet []Decision) map[TroubleKind]Trouble {
 
 func (pl *planner) shortfallOf(d *Decision) Shortfall {
 	kind, a := pl.kindOf(d)
-	x := Shortfall{Name: d.Name, Verdict: Unmet, Kind: kind, Why: archive.Clip(d.Why, 2048), Since: pl.now, TargetNo: d.targetNo}
-	if kind.IsHold() && len(d.Held) > 0 {
-		x.Why, x.TakenSince = archive.Clip(d.Held[0].Why, 2048), d.Held[0].takenSince
-	}
-	if d.diskLost {
-		x.SourceNo = pl.machine(pl.p.Rule.Source).No
-	}
+	x := Shortfall{Name: d.subject(), Verdict: Unmet, Kind: kind, Why: archive.Clip(d.Why, 2048), Since: pl.now, TargetNo: d.targetNo,
+		IsBackup: d.backup != ""}
 	if a != nil {
 		x.SourceNo, x.TargetNo, x.jobNo = a.sourceNo, a.targetNo, a.jobNo
 	}
 	return x
+}
+
+// subject names its shortfall. A large change has one for all destinations.
+func (d *Decision) subject() string {
+	if d.Held != nil {
+		return d.Name
+	}
+	return cmp.Or(d.backup, d.Name)
 }
 
 // shortfallChanges returns the shortfalls to store, and the names of those to delete.
@@ -163,12 +155,15 @@ func (pl *planner) shortfallChanges(plan Plan, unmet []Decision) (changed []Shor
 		}
 		current[x.Name] = x
 	}
-	isMet, hasLeft := map[string]bool{"": true}, map[string]bool{}
+	isMet := map[string]bool{"": true}
 	for i := range plan.Decisions {
 		d := &plan.Decisions[i]
-		others, seen := isMet[d.Name]
-		isMet[d.Name] = d.Verdict == Met && (others || !seen)
-		hasLeft[d.Name] = d.Dropped && (hasLeft[d.Name] || !seen)
+		name := cmp.Or(d.backup, d.Name)
+		others, seen := isMet[name]
+		isMet[name] = d.Verdict == Met && (others || !seen)
+		if d.backup != "" { // a large change is over once no destination reports it
+			isMet[d.Name] = true
+		}
 	}
 	for name, x := range stored {
 		_, isUnmet := current[name]
@@ -182,9 +177,6 @@ func (pl *planner) shortfallChanges(plan Plan, unmet []Decision) (changed []Shor
 		case x.Verdict == Met:
 		case met:
 			x.Verdict, x.Since = Met, pl.now
-			if hasLeft[name] {
-				x.Why = leftSource
-			}
 		default:
 			x.Verdict = Waiting
 		}
@@ -205,11 +197,11 @@ func (d *Decision) summary() string {
 	if d.Name == "" {
 		return d.Why
 	}
-	return strings.ToValidUTF8(archive.Clip(d.Name+": "+d.Why, 2048), "?")
+	return strings.ToValidUTF8(archive.Clip(d.subject()+": "+d.Why, 2048), "?")
 }
 
 // recordUnmet stores what is unmet in a plan.
-func (s *Service) recordUnmet(w *world, p *Policy, plan Plan, write func(func(*store.Tx, *Policy) error) error) error {
+func (s *Service) recordUnmet(ctx context.Context, w *world, p *Policy, plan Plan) error {
 	switch {
 	case w.machine(p.Rule.Source).No != 0:
 	case len(plan.Decisions) == 0 || plan.Decisions[0].Verdict != Unmet:
@@ -231,7 +223,14 @@ func (s *Service) recordUnmet(w *world, p *Policy, plan Plan, write func(func(*s
 	if len(unmet) == p.Unmet && why == p.UnmetWhy && maps.Equal(troubles, p.troubles) && len(changed)+len(gone) == 0 {
 		return nil
 	}
-	return write(func(tx *store.Tx, p *Policy) error {
+	return s.write(ctx, p, func(tx *store.Tx, p *Policy) error {
+		for _, x := range changed {
+			if x.Kind.IsHold() && x.Verdict == Unmet && w.shortfalls[p.No][x.Name].Verdict != Unmet {
+				if err := s.o.NotifyHeld(tx, p, x.Name); err != nil {
+					return err
+				}
+			}
+		}
 		p.Unmet, p.UnmetWhy, p.troubles = len(unmet), why, troubles
 		if p.Unmet == 0 {
 			p.UnmetSince = time.Time{}

@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/backups"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
@@ -30,6 +31,8 @@ type world struct {
 	autoRouted map[way]time.Time            // since when; only where no user has created a route
 	policies   []*Policy
 	contents   []*copies.Content
+	backups    []backups.Status
+	restores   []*backups.Restore // of the last restoredStays
 	commits    batch.Commits
 	givenUp    map[string][]givenUp        // by the key of the content
 	attempts   map[string][]attempt        // by that key, oldest first
@@ -39,7 +42,6 @@ type world struct {
 	delays     batch.Delays
 
 	transfers       openTransfers
-	halfRestored    map[batch.RestoredFolder]bool
 	restoredSources restoredSources
 	purgedTorrents  map[spot]bool // one that is there again is wanted there, since only a user or another program can have added it
 
@@ -48,15 +50,10 @@ type world struct {
 	members  map[heldKey]member
 	unstored map[int64][]memberChange // by policy: how members differs from the database
 
-	shortfalls   map[int64]map[string]Shortfall // by policy and name
-	refreshHolds map[sourceResource][]*HeldRefresh
-	endedHolds   map[int64][]*HeldRefresh // by policy: obsolete, and still in the database
-	rootHolds
+	shortfalls map[int64]map[string]Shortfall // by policy and name
 
 	capabilities map[int64][]string
 	folders      folders
-	claims       copies.Claims
-	tampered     map[int64]bool               // see copies.TamperedDaemons
 	whereabouts  map[int64]copies.Whereabouts // by eviction
 	comparing    map[string]time.Time         // by key: since when the latest of its pending comparisons has been
 	unwished     []copies.Wish                // those that are still to be asked for
@@ -71,6 +68,12 @@ type way struct{ from, to int64 }
 type spot struct {
 	daemonNo int64
 	path     string
+}
+
+// sourceResource is a resource at the source of a policy.
+type sourceResource struct {
+	policyNo   int64
+	resourceID string
 }
 
 // givenUp says that a policy covered content when its copy at a daemon was given up.
@@ -93,13 +96,11 @@ type attempt struct {
 	resourceID         string
 	state              batch.ItemState // Cancelled also for an eviction that a person took back
 	selection          string          // as in job.Request
-	addOnly, refresh   bool
+	addOnly            bool
 	allowsLinks        bool  // as AllowLibraryLinks in job.Request
 	allowsLoss         bool  // as AllowAttributeLoss
-	forAttributes      bool  // as in job.Request
 	otherPatterns      bool  // it copied a folder by other ignore patterns than its policy has now
-	deferred           bool  // its job has left files for the next one, or their removal was approved only later
-	overwritten        bool  // a later job of its policy has brought other content to the same folder
+	deferred           bool  // its job has left files for the next one
 	restored           bool  // of an eviction: a user has restored its content from the trash
 	restoredNo         int64 // of a transfer: the last eviction that relied on its copy and was restored; 0: none
 	detail             string
