@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/archive"
+	"signalbox/appliance/archive/control/backups"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
@@ -16,7 +17,6 @@ import (
 	"signalbox/appliance/archive/control/policy"
 	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/archive/control/route"
-	"signalbox/appliance/archive/daemon/backups"
 	"signalbox/appliance/condition"
 	"signalbox/appliance/notify"
 )

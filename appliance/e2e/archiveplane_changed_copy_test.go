@@ -45,7 +45,7 @@ func TestTheOnlyCopyIsNotRestoredOnceOverwritten(t *testing.T) {
 	must(t, os.RemoveAll(r.from.at("taxes")))
 	var plan shape.SourceRestore
 	r.Do("POST", keepPolicy+"/restore", fields{}, 200, &plan)
-	if len(plan.Batches) > 0 || !strings.Contains(fmt.Sprint(plan.Partial), "was changed outside Signalbox") {
+	if len(plan.Batches) > 0 || !strings.Contains(fmt.Sprint(plan.Unknown), "was changed outside Signalbox") {
 		t.Errorf("the policy's restore is %+v", plan)
 	}
 }

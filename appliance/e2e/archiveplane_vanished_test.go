@@ -49,7 +49,7 @@ func TestAFolderThatANewDiskLacksIsNotTakenForDeleted(t *testing.T) {
 	r.replaceDisk("content", "from-content", func() { r.from.put("letters/new.txt", "written before the restore") })
 	r.plans("letters unmet", "photos unmet: from no longer has it: its root was accepted anew")
 	r.restoresOneFolderTo("from-content")
-	partial := r.restoration().Partial
+	partial := r.restoration().Unknown
 	if len(partial) != 1 || !strings.Contains(partial[0], "lacks 3 files") || !strings.Contains(partial[0], "signalbox versions restore 'from:from-content/letters'") {
 		t.Errorf("of the folder that exists again, the restore says %q", partial)
 	}
@@ -207,12 +207,12 @@ func TestARestoreNamesAFolderWhoseTwinHasSurvived(t *testing.T) {
 	r.awaitClaims(2, "pics")
 	r.replaceDisk("pics", "pics", func() {})
 	r.plans("2025 met")
-	if partial := r.restoration().Partial; len(partial) != 1 || !strings.Contains(partial[0], "signalbox versions restore 2025 --root pics") {
+	if partial := r.restoration().Unknown; len(partial) != 1 || !strings.Contains(partial[0], "signalbox versions restore 2025 --root pics") {
 		t.Errorf("the restore says %q", partial)
 	}
 	r.restore(shape.NewRestore{Path: "2025", Root: "pics"})
 	sameListing(t, listing(t, r.from.Path("pics", "2025")), listing(t, r.from.Path("docs", "2025")))
-	if partial := r.restoration().Partial; len(partial) != 0 {
+	if partial := r.restoration().Unknown; len(partial) != 0 {
 		t.Errorf("afterwards it says %q", partial)
 	}
 }
@@ -265,7 +265,7 @@ func TestTheRestOfAPartlyEvictedFolderIsMissedOnANewDisk(t *testing.T) {
 	const lost = "from-content/shoot had 2 files that were not evicted, and the new disk of from lacks them; " +
 		"`signalbox versions restore 'from:from-content/shoot'`"
 	r.plans("shoot unmet: " + lost)
-	if partial := r.restoration().Partial; len(partial) != 1 || !strings.Contains(partial[0], lost) {
+	if partial := r.restoration().Unknown; len(partial) != 1 || !strings.Contains(partial[0], lost) {
 		t.Errorf("the restore says %q", partial)
 	}
 	r.restore(shape.NewRestore{Path: "shoot"})

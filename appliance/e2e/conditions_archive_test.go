@@ -23,30 +23,6 @@ var archiveCases = map[*condition.Condition]conditionCase{
 		a.copied(name)
 		return takeAway(a, a.vault, name)
 	}),
-	condition.FolderDeleted: func(r *conditionRig) func() {
-		a := r.startArchive(notify.Recovered)
-		for _, name := range []string{"films", "music", "notes", "photos"} {
-			a.putFolder(name)
-		}
-		a.enablePolicy("keep", a.nas, a.vault, map[string]any{"copies": 1})
-		a.Eventually("the copies", func() bool { return a.Count(`SELECT count(*) FROM archive_batch_items WHERE state = 'done'`) == 4 })
-		a.rest()
-		remove := func(name string) func() {
-			a.connectedAgain()
-			a.copiesNow(a.nas, a.vault)
-			const deletions = `SELECT count(*) FROM meta WHERE key LIKE 'archive_deleted:%'`
-			before := a.Count(deletions)
-			must(r.t, os.RemoveAll(a.nas.Path("content", name)))
-			a.Eventually("a listing that shows it", func() bool {
-				a.copiesNow(a.nas)
-				return a.Count(deletions) > before
-			})
-			a.allClocksBy(2 * time.Minute)
-			return func() { a.putFolder(name) }
-		}
-		r.second = func() func() { return remove("music") }
-		return remove("films")
-	},
 	condition.LastCopy: perFolder(notify.Removed, func(a *archiveRig, name string) func() {
 		return a.restoring(a.lastCopyInTrash(name))
 	}),
