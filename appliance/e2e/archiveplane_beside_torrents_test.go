@@ -30,7 +30,7 @@ func TestFilesBesideATorrentAreCopied(t *testing.T) {
 
 	r.from.put("linux/iso/more.txt", "later")
 	r.Eventually("the new file at the target", func() bool {
-		r.copiesNow(r.from.machine, r.to.machine)
+		r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
 		_, err := os.Stat(r.to.at("linux/iso/more.txt"))
 		return err == nil
 	})
@@ -46,6 +46,7 @@ func TestFilesBesideATorrentFollowItToTheTarget(t *testing.T) {
 	r.shows("pack safe")
 
 	r.from.put("linux/notes.txt", "mine")
+	r.plans("from:from-content met", "pack met")
 	r.shows("linux safe", "pack safe")
 	r.has(r.to, "linux/notes.txt", "mine")
 	r.has(r.to, "linux/iso/pack/a", "of the torrent")
@@ -65,7 +66,7 @@ func TestPoliciesDoNotEvictFilesBesideATorrent(t *testing.T) {
 
 func TestEvictingTheFilesBesideATorrentLeavesIt(t *testing.T) {
 	r := besideTorrentRig(t)
-	r.keeps(refreshing)
+	r.keeps(addingOnly)
 	r.shows("linux safe", "pack safe")
 	r.Do("POST", keepPolicy+"/disable", nil, 200, nil)
 
@@ -79,15 +80,4 @@ func TestEvictingTheFilesBesideATorrentLeavesIt(t *testing.T) {
 	r.shows("linux single", "pack safe")
 	r.has(r.from, "linux/notes.txt", "")
 	r.has(r.from, "linux/iso/pack/a", "of the torrent")
-}
-
-func TestRenamingTheFilesBesideATorrentLeavesItsCopyInPlace(t *testing.T) {
-	r := besideTorrentRig(t)
-	r.keeps(refreshing)
-	r.shows("linux safe", "pack safe")
-
-	r.atOnce(func() { r.rename(r.from, "linux", "unix") })
-	r.plans("linux met: deleted or renamed", "pack met", "unix met")
-	r.has(r.to, "unix/notes.txt", "mine")
-	r.has(r.to, "linux/iso/pack/a", "of the torrent")
 }

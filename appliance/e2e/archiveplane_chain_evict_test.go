@@ -10,12 +10,12 @@ import (
 // the eviction by another policy rests.
 func (r folderRig) keeperOfCamera(usbMaxAway int64, on []shape.PolicyPlace) string {
 	const cameraPolicy = "/archive/policies/camera"
-	usb := r.chainTo()
+	usb := r.chainTo(addingOnly)
 	r.between(r.from, usb)
 	r.from.fill("cam", 3)
 	r.awaitMet(keepPolicy, 1)
 	r.awaitMet(drawerPolicy, 1)
-	drawer := shape.PolicyRule{Source: shape.UUID(r.to.ID.String()), Copies: 2, Refresh: true, MaxAwaySeconds: usbMaxAway,
+	drawer := shape.PolicyRule{Source: shape.UUID(r.to.ID.String()), Copies: 2, MaxAwaySeconds: usbMaxAway,
 		On: []shape.PolicyPlace{{Daemon: shape.UUID(usb.ID.String())}}}
 	drawer.Select.All = true
 	r.Do("POST", drawerPolicy+"/disable", "{}", 200, nil)

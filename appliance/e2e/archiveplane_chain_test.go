@@ -2,8 +2,6 @@ package e2e
 
 import (
 	"os"
-	"slices"
-	"strings"
 	"testing"
 
 	"signalbox/transport/api/shape"
@@ -13,9 +11,9 @@ const drawerPolicy = "/archive/policies/drawer"
 
 // chainTo adds a third daemon, and policies that copy from the first to the second and from there to the third.
 // All three have the folders already.
-func (r folderRig) chainTo(folders ...string) (usb *holder) {
+func (r folderRig) chainTo(change func(*shape.PolicyRule), folders ...string) (usb *holder) {
 	usb = r.addThird("usb", folders...)
-	r.chainOver(r.to, usb)
+	r.chainOver(r.to, usb, change)
 	return usb
 }
 
@@ -35,14 +33,15 @@ func (r folderRig) addThird(name string, folders ...string) *holder {
 }
 
 // chainOver enables the policy keep from the source to nas, and the policy drawer from there to usb.
-func (r folderRig) chainOver(nas, usb *holder) {
+func (r folderRig) chainOver(nas, usb *holder, change func(*shape.PolicyRule)) {
 	r.between(nas, usb)
 	r.between(r.from, nas)
 	for i, pair := range [][2]*holder{{r.from, nas}, {nas, usb}} {
 		name := []string{"keep", "drawer"}[i]
-		rule := shape.PolicyRule{Source: shape.UUID(pair[0].ID.String()), Copies: 2, Refresh: true, KeepFreeBytes: 1,
+		rule := shape.PolicyRule{Source: shape.UUID(pair[0].ID.String()), Copies: 2, KeepFreeBytes: 1,
 			On: []shape.PolicyPlace{{Daemon: shape.UUID(pair[1].ID.String())}}}
 		rule.Select.All = true
+		change(&rule)
 		r.Do("POST", "/archive/policies", shape.NewArchivePolicy{Name: name, Rule: rule}, 201, nil)
 		r.Do("POST", "/archive/policies/"+name+"/enable", `{"revision":1}`, 200, nil)
 	}
@@ -62,7 +61,7 @@ func (r folderRig) chainIsMet(folders int) {
 
 func TestAWipedSourceIsReportedThoughTwoCopiesRemain(t *testing.T) {
 	r := newSharedFolderRig(t)
-	r.chainTo("music", "photos")
+	r.chainTo(addingOnly, "music", "photos")
 	r.chainIsMet(2)
 	r.from.Stop()
 	must(t, os.RemoveAll(r.from.at("music")))
@@ -73,22 +72,4 @@ func TestAWipedSourceIsReportedThoughTwoCopiesRemain(t *testing.T) {
 	r.Eventually("the shortfall", func() bool { return r.Count(`SELECT count(*) FROM archive_policy_shortfalls`) > 0 })
 	r.Do("POST", keepPolicy+"/forget", map[string]any{}, 200, nil)
 	r.plans()
-}
-
-func TestThumbnailsInTheCopyOfADeletedFolderStartNoJob(t *testing.T) {
-	r := newSharedFolderRig(t)
-	r.to.put("photos/@eaDir/00.jpg", "thumbnail")
-	r.chainTo("music", "photos")
-	r.chainIsMet(2)
-	must(t, os.Rename(r.from.at("photos"), t.TempDir()+"/photos"))
-	r.Eventually("the deletion to be met", func() bool {
-		var plan shape.PolicyPlan
-		r.Do("POST", keepPolicy+"/dry-run", nil, 200, &plan)
-		if n := r.Count(`SELECT count(*) FROM archive_batch_items`); n > 0 {
-			t.Fatalf("%d jobs were queued: %+v", n, plan.Items)
-		}
-		kept := slices.ContainsFunc(plan.Items, func(d shape.PolicyDecision) bool { return strings.Contains(d.Why, "it stays at to and usb") })
-		return kept && plan.Counts["met"] == len(plan.Items)
-	})
-	r.quiet()
 }

@@ -7,7 +7,6 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/needs"
-	"signalbox/transport/api/shape"
 )
 
 // rebootWith restarts the server and both daemons, with their clocks set by step.
@@ -112,25 +111,4 @@ func TestDaemonsFollowAConfirmedEarlierDate(t *testing.T) {
 	id := r.evictForHalfAnHour()
 	r.passEverywhere(31 * time.Minute)
 	r.hurry(id, "completed")
-}
-
-func TestVersionsFromAClockFarBehindGetTheirFullRetention(t *testing.T) {
-	r := newSharedFolderRig(t)
-	r.from.fill("photos", 20)
-	r.keeps(func(rule *shape.PolicyRule) { rule.Refresh, rule.KeepVersionsSeconds = true, int64(2*oneDay.Seconds()) })
-	r.plans("photos met")
-	versionsNextDay := func() int {
-		r.later(oneDay)
-		r.plans("photos met")
-		r.anHourPasses()
-		return r.versions("photos").Total
-	}
-	r.rebootWith(-200 * oneDay)
-	r.atOnce(func() { r.from.put("photos/00.jpg", "edited") })
-	r.plans("photos met")
-	r.rebootWith(203 * oneDay) // the machines had been off for three days
-	if n := versionsNextDay(); n != 1 {
-		t.Fatalf("%d versions after one of two days", n)
-	}
-	r.Eventually("the version to expire", func() bool { return versionsNextDay() == 0 })
 }

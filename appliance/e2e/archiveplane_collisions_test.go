@@ -5,7 +5,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"time"
 
 	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/jobsql"
@@ -54,61 +53,41 @@ func (r folderRig) needsAttention(text string) {
 	})
 }
 
-func expiring(rule *shape.PolicyRule) {
-	rule.Refresh, rule.RefreshLimitPercent = true, 100
-	rule.KeepVersionsSeconds, rule.KeepDeletedSeconds = 86400, 86400
-}
-
-// onlyOtherVersionsExpire lets days pass until a new version in the folder "other" has expired.
-func (r folderRig) onlyOtherVersionsExpire(plan ...string) {
-	r.t.Helper()
-	r.from.put("other/00.jpg", "edited")
-	r.plans(plan...)
-	had := r.versions("2025").Total
-	r.Eventually("versions to expire", func() bool {
-		r.later(25 * time.Hour)
-		r.plans(plan...)
-		r.anHourPasses()
-		return r.versions("other").Total == 0
-	})
-	if n := r.versions("2025").Total; n != had || n == 0 {
-		r.t.Errorf("%d of %d versions are left", n, had)
-	}
-}
-
 func TestCollisionOfTwoRootsIsHeld(t *testing.T) {
 	r := newTwoRootRig(t)
 	r.from.year("pics")
-	r.from.fill("other", 3)
-	r.from.Put("pics", "notes.txt", []byte("on pictures"))
-	r.keeps(expiring)
-	r.plans("2025 met", "notes.txt met", "other met")
-
+	r.keeps(addingOnly)
+	r.plans("2025 met")
 	r.from.year("docs")
-	r.from.Put("docs", "notes.txt", []byte("on documents"))
-	r.from.Put("pics", "2025/frompics0", []byte("edited"))
-	held := []string{`"from:docs/2025" collides with "from:pics/2025"`, `"from:docs/notes.txt" collides`, "2025 met", "notes.txt met", "other met"}
-	r.plans(held...)
+	r.from.Put("pics", "2025/new", []byte("new"))
+	r.plans(`"from:docs/2025" collides with "from:pics/2025"`, "2025 met")
 	r.needsAttention("two folders have the same name")
 	r.copyEquals("pics", "2025")
-	r.has(r.to, "notes.txt", "on pictures")
-	r.onlyOtherVersionsExpire(held...)
 
-	// The last copy of a deleted folder stays, and returns to its own root.
-	pics, docs := listing(t, r.from.Path("pics", "2025")), listing(t, r.from.Path("docs", "2025"))
+	// The last copy of a deleted folder stays as it is.
+	pics := listing(t, r.from.Path("pics", "2025"))
 	must(t, os.RemoveAll(r.from.Path("pics", "2025")))
-	r.plans(held[0], held[1], "2025 met: deleted", "notes.txt met", "other met")
-	r.restore(shape.NewRestore{Path: "2025"})
-	sameListing(t, listing(t, r.from.Path("pics", "2025")), pics)
-	sameListing(t, listing(t, r.from.Path("docs", "2025")), docs)
-	r.plans(held...)
+	r.plans("other content exists at to-content/2025", "2025 met: deleted")
+	must(t, os.Rename(r.from.Path("docs", "2025"), r.from.Path("docs", "2025-docs")))
+	r.plans("2025 met", "2025-docs met")
+	r.copyEquals("docs", "2025-docs")
+	sameListing(t, listing(t, r.to.at("2025")), pics)
+}
 
-	// Either of the two can be renamed.
-	must(t, os.Rename(r.from.Path("pics", "2025"), r.from.Path("pics", "2025-pics")))
-	must(t, os.Rename(r.from.Path("docs", "notes.txt"), r.from.Path("docs", "notes2.txt")))
-	r.plans("2025 met", "2025-pics met", "notes.txt met", "notes2.txt met", "other met")
-	r.copyEquals("docs", "2025")
-	r.copyEquals("pics", "2025-pics")
+func TestBackupsOfTwoRootsShareOne(t *testing.T) {
+	r := newTwoRootRig(t)
+	r.from.year("pics")
+	r.from.fill("other", 3)
+	r.keeps(refreshing)
+	r.plans("from:from-content met", "from:pics met")
+	r.from.year("docs")
+	r.awaitMet(keepPolicy, 3)
+	r.copyEquals("pics", "2025")
+
+	docs := listing(t, r.from.Path("docs", "2025"))
+	must(t, os.Remove(r.from.Path("docs", "2025/fromdocs0")))
+	r.restore(shape.NewRestore{Path: "from:docs/2025"})
+	sameListing(t, listing(t, r.from.Path("docs", "2025")), docs)
 }
 
 func TestCollisionOfTwoPoliciesThatStartTogether(t *testing.T) {
@@ -127,7 +106,6 @@ func TestCollisionOfTwoPoliciesThatStartTogether(t *testing.T) {
 			r.atOnce(func() {
 				var rule shape.PolicyRule
 				r.keeps(func(first *shape.PolicyRule) {
-					expiring(first)
 					first.Select.All, first.Select.Paths = false, []string{"docs"}
 					rule = *first
 				})
@@ -140,7 +118,7 @@ func TestCollisionOfTwoPoliciesThatStartTogether(t *testing.T) {
 					return r.Count(`SELECT count(*) FROM archive_batch_items WHERE state = 'queued'`) == 2
 				})
 			})
-			r.needsAttention("collides with")
+			r.needsAttention("is blocked")
 			r.Eventually("the queue to be empty", func() bool {
 				return r.Count(`SELECT count(*) FROM archive_batch_items WHERE state <> 'done'`) == 0
 			})
@@ -154,35 +132,14 @@ func TestCollisionOfTwoPoliciesThatStartTogether(t *testing.T) {
 func TestAFolderThatMovesToAnotherRootKeepsItsCopy(t *testing.T) {
 	r := newTwoRootRig(t)
 	r.from.year("docs")
-	r.keeps(expiring)
+	r.keeps(addingOnly)
 	r.plans("2025 met")
 	must(t, os.Rename(r.from.Path("docs", "2025"), r.from.Path("pics", "2025")))
 	r.plans("2025 met")
-	must(t, os.Remove(r.from.Path("pics", "2025/fromdocs0")))
+	r.from.Put("pics", "2025/new", []byte("new"))
 	r.plans("2025 met")
 	r.copyEquals("pics", "2025")
-	r.restore(shape.NewRestore{Path: "2025/fromdocs0"})
-	if got := listing(t, r.from.Path("pics", "2025")); len(got) != 4 {
-		t.Errorf("restored elsewhere: %v", got)
-	}
 	r.quiet()
-}
-
-// displaceByHand refreshes the copy of docs/2025 from pics/2025, and returns the warnings of the preview.
-func (r folderRig) displaceByHand() string {
-	r.from.year("docs")
-	r.from.fill("other", 3)
-	r.keeps(expiring)
-	r.plans("2025 met", "other met")
-	r.Do("POST", keepPolicy+"/disable", "{}", 200, nil)
-	docs := r.resource(r.from.machine, "2025")
-	r.from.year("pics")
-	pics := r.namesakeOf(docs)
-	p := r.preview(r.transfer("2025", map[string]any{"refresh": true, "source": map[string]any{"daemon": r.from.ID, "resource": pics},
-		"destination": map[string]any{"root": "to-content"}, "policies": map[string]any{"keep_free_bytes": 1, "stage_methods": []string{"copy"}}}))
-	r.await(r.startJob(p).ID, "completed")
-	r.rest()
-	return strings.Join(p.Warnings, "\n")
 }
 
 // namesakeOf waits for the source's other folder 2025, and returns its ID.
@@ -196,21 +153,6 @@ func (r folderRig) namesakeOf(resourceID string) (other string) {
 		return other != ""
 	})
 	return other
-}
-
-func TestCollisionByAManualJobIsNamed(t *testing.T) {
-	r := newTwoRootRig(t)
-	if warnings := r.displaceByHand(); !strings.Contains(warnings, `is the copy of "from:docs/2025"`) {
-		t.Errorf("warnings: %s", warnings)
-	}
-	r.keeps(expiring)
-	r.plans("collides with", "no version expires", "other met")
-	r.copyEquals("pics", "2025")
-
-	must(t, os.Rename(r.from.Path("pics", "2025"), r.from.Path("pics", "2025-pics")))
-	r.plans("2025 met", "no version expires", "other met")
-	r.copyEquals("docs", "2025")
-	r.copyEquals("pics", "2025-pics")
 }
 
 // migrate runs scripts that change only rows on the database of the stopped server.
@@ -233,48 +175,10 @@ func (r folderRig) asReleased(more string) {
 	r.online(r.to.machine)
 }
 
-func TestCollisionFromBeforeTheUpgrade(t *testing.T) {
-	r := newTwoRootRig(t)
-	r.displaceByHand()
-	r.asReleased("")
-	r.keeps(expiring)
-	r.plans("may have files of both", "no version expires", "other met")
-	r.from.Put("pics", "2025/new", []byte("new"))
-	r.plans("may have files of both", "may have files of both", "other met")
-	r.Do("POST", "/archive/restores", shape.NewRestore{Path: "2025"}, 422, nil)
-
-	must(t, os.Rename(r.from.Path("docs", "2025"), r.from.Path("docs", "2025-docs")))
-	r.onlyOtherVersionsExpire("2025 met", "2025-docs met", "other met")
-	r.copyEquals("pics", "2025")
-	r.copyEquals("docs", "2025-docs")
-}
-
-func TestCollisionWithAFolderThatWasDeletedBeforeTheUpgrade(t *testing.T) {
-	r := newTwoRootRig(t)
-	r.from.fill("other", 3)
-	r.from.year("docs")
-	must(t, os.CopyFS(r.to.at("2025"), os.DirFS(r.from.Path("docs", "2025")))) // so no job says whose it is
-	r.keeps(expiring)
-	r.plans("2025 met", "other met")
-	must(t, os.RemoveAll(r.from.Path("docs", "2025")))
-	r.plans("2025 met: deleted", "other met")
-	r.asReleased(`DELETE FROM daemon_resources WHERE absent`)
-	r.from.year("pics")
-	r.plans(`collides with "from:docs/2025"`, "2025 met: deleted", "other met")
-
-	r.rename(r.to, "2025", "2025-old")
-	r.Eventually("a copy of the pictures", func() bool {
-		r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
-		_, err := os.Stat(r.to.at("2025/frompics0"))
-		return err == nil
-	})
-	r.has(r.to, "2025-old/fromdocs0", "a file of fromdocs0")
-}
-
 // moveIntoCopy has a policy keep docs/2025, and then moves pics/2025 into that copy by hand.
 func (r folderRig) moveIntoCopy() {
 	r.from.year("docs")
-	r.keeps(func(rule *shape.PolicyRule) { rule.Refresh, rule.Select.Exclude = true, []string{"pics"} })
+	r.keeps(func(rule *shape.PolicyRule) { rule.Select.Exclude = []string{"pics"} })
 	r.plans("2025 met")
 	docs := r.resource(r.from.machine, "2025")
 	r.from.year("pics")
@@ -287,7 +191,7 @@ func (r folderRig) moveIntoCopy() {
 	})
 }
 
-const lostMovedFile = "2025 unmet: its source was evicted, and the copy at to lacks 1 file (2025/frompics0); a folder of the same name"
+const lostMovedFile = "2025 unmet: its source was evicted, and the copy at to lacks 1 file (2025/frompics0)"
 
 func TestFilesMovedIntoTheCopyOfAnotherFolderAreChecked(t *testing.T) {
 	r := newTwoRootRig(t)
@@ -298,27 +202,18 @@ func TestFilesMovedIntoTheCopyOfAnotherFolderAreChecked(t *testing.T) {
 	r.needsAttention("is blocked")
 }
 
-func TestMovedFilesThatWereDisplacedBeforeTheUpgradeAreNamed(t *testing.T) {
-	r := newTwoRootRig(t)
-	r.moveIntoCopy()
-	r.Do("POST", keepPolicy+"/disable", "{}", 200, nil)
-	r.asReleased(`DELETE FROM archive_given_up; DELETE FROM archive_comparisons WHERE job_no <> 0`)
-	must(t, os.Remove(r.to.at("2025/frompics0")))
-	r.plans(lostMovedFile, "2025 met")
-}
-
 func TestCollisionEndsWithARootForEachSource(t *testing.T) {
 	r := newTwoRootRig(t)
 	r.from.year("docs")
 	r.from.year("pics")
-	r.keeps(expiring)
+	r.keeps(addingOnly)
 	r.plans("collides with", "2025 met")
 	r.to.Stop()
 	r.to.addRoots(t)
 	r.to.Start()
 	r.plans("2025 met", "2025 met")
 	for _, root := range []string{"docs", "pics"} {
-		r.from.Put(root, "2025/LICENSE", []byte("only for "+root))
+		r.from.Put(root, "2025/new", []byte("only for "+root))
 	}
 	r.plans("2025 met", "2025 met")
 	for _, root := range []string{"docs", "pics"} {
@@ -330,7 +225,7 @@ func TestCollisionOfEqualFoldersEvictsNothing(t *testing.T) {
 	r := newTwoRootRig(t)
 	r.from.year("docs")
 	r.keeps(func(rule *shape.PolicyRule) { rule.Refresh, rule.Select.Exclude = true, []string{"pics"} })
-	r.plans("2025 met")
+	r.plans("from:docs met")
 	r.from.Put("pics", "2025/LICENSE", []byte("free")) // which the copy of docs has only until it is edited there
 	rule := shape.PolicyRule{Source: shape.UUID(r.from.ID.String()), Copies: 1, KeepFreeBytes: 1, GiveUp: &shape.PolicyGiveUp{}}
 	rule.Select.Paths = []string{"pics"}

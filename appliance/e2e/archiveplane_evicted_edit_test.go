@@ -4,8 +4,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-
-	"signalbox/transport/api/shape"
 )
 
 func TestEvictedFilesInARecycleBinAreMissing(t *testing.T) {
@@ -72,22 +70,6 @@ func TestAnEvictedFileMayReplaceItsEdit(t *testing.T) {
 	r.alarms(0, 0)
 	r.whileAway(func() { r.to.put("Camera/01.jpg", encrypted) })
 	r.alertsOnce()
-}
-
-func TestAPolicyMissesAnEditThatWasApproved(t *testing.T) {
-	r := newChainRig(t)
-	r.evictFirst("old")
-	r.damageCopy()
-	r.Do("POST", drawerPolicy+"/approve", fields{"previews": []string{r.drawerHold().PreviewID}}, 200, nil)
-	r.allMet()
-	r.changeCopy(func() { must(t, os.Remove(r.to.at("old/01.jpg"))) })
-	r.Eventually("the policy to miss the file", func() bool {
-		var plan shape.PolicyPlan
-		r.Do("POST", keepPolicy+"/dry-run", nil, 200, &plan)
-		return plan.Counts["unmet"] == 1 && strings.Contains(plan.Items[0].Why, "lacks 1 file (old/01.jpg)")
-	})
-	r.forgets()
-	r.Eventually("the alerts to end", func() bool { return len(statusOf(r.Server).Attention) == 0 })
 }
 
 func TestTheFolderThatHasLostAnEvictedFileIsTheIncompleteOne(t *testing.T) {

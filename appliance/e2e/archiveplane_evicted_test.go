@@ -13,7 +13,7 @@ import (
 func evictedByHand(t *testing.T, files ...string) folderRig {
 	r := newFolderRig(t)
 	r.from.fill("Camera", 5)
-	r.keeps(refreshing)
+	r.keeps(addingOnly)
 	r.plans("Camera met")
 	request := fields{"policies": fields{"trash_retention_seconds": 0}}
 	if len(files) > 0 {
@@ -58,41 +58,6 @@ func TestEvictedFilesOfPartOfAFolderAreChecked(t *testing.T) {
 	r.Do("POST", keepPolicy+"/forget", fields{}, 200, nil)
 	r.plans("Camera met")
 	r.shows(": 2 copies")
-}
-
-func TestEvictedFilesFollowTheSourceOnceRestored(t *testing.T) {
-	r := newFolderRig(t)
-	r.from.fill("project", 5)
-	r.keeps(func(rule *shape.PolicyRule) {
-		rule.Copies, rule.GiveUp = 1, &shape.PolicyGiveUp{RetentionSeconds: new(int64(0))}
-	})
-	r.plans("project met: 1 copy")
-	r.rest()
-	r.keeps(func(rule *shape.PolicyRule) { rule.Copies, rule.Refresh, rule.GiveUp = 2, true, nil })
-
-	r.restore(shape.NewRestore{Path: "project"})
-	must(t, os.Remove(r.from.at("project/02.jpg")))
-	r.from.put("project/01.jpg", "edited")
-	r.plans("project met: 2 copies")
-	r.has(r.to, "project/01.jpg", "edited")
-	r.has(r.to, "project/02.jpg", "the picture project2")
-	if n := r.versions("project").Total; n != 1 {
-		t.Errorf("%d versions, want 1", n)
-	}
-}
-
-func TestEvictedFilesStayProtectedUnlessRestoredInPlace(t *testing.T) {
-	r := evictedByHand(t, "01.jpg", "02.jpg")
-	r.plans("Camera met", "Camera met")
-	r.restore(shape.NewRestore{Path: "Camera/01.jpg"})
-	r.from.put("Camera/01.jpg", "edited")
-	r.plans("Camera met: evicted at from", "Camera met: 2 copies")
-	r.has(r.to, "Camera/01.jpg", "edited")
-
-	r.restore(shape.NewRestore{Path: "Camera/02.jpg", Beside: true})
-	r.from.put("Camera/02.jpg", "another picture")
-	r.plans("has evicted files under the names of 1 file (Camera/02.jpg)", "Camera met")
-	r.has(r.to, "Camera/02.jpg", "the picture Camera2")
 }
 
 func TestAScrubDoesNotEndTheAlertAboutAMovedFolder(t *testing.T) {

@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
@@ -86,6 +85,8 @@ func (r folderRig) keeps(change func(*shape.PolicyRule)) {
 
 func refreshing(rule *shape.PolicyRule) { rule.Refresh = true }
 
+func addingOnly(*shape.PolicyRule) {}
+
 // atOnce lets no job see half of a change.
 func (r folderRig) atOnce(change func()) {
 	r.Do("PATCH", "/archive/queue", map[string]any{"paused": true}, 200, nil)
@@ -136,15 +137,6 @@ func (r folderRig) quiet() {
 	}
 }
 
-// lastSent is what the last transfer says of the bytes that it has fetched.
-func (r folderRig) lastSent() string {
-	var jobs shape.Page[shape.Job]
-	r.Do("GET", "/jobs?state=completed&operation=transfer", nil, 200, &jobs)
-	j := r.job(jobs.Items[0].ID)
-	_, evidence := j.step("transfer")
-	return fmt.Sprint(evidence)
-}
-
 func (r folderRig) versions(path string) (page shape.VersionPage) {
 	r.t.Helper()
 	r.Do("GET", "/archive/versions?path="+url.QueryEscape(path), nil, 200, &page)
@@ -182,15 +174,18 @@ func (r folderRig) later(by time.Duration) {
 	}
 }
 
-// anHourPasses with the daemons online, so that the server's hourly work finds them.
-func (r folderRig) anHourPasses() {
-	for range 2 {
-		for _, clock := range []*appliancetest.Jump{r.clock, r.from.clock, r.to.clock} {
-			clock.By(31 * time.Minute)
+// awaitMet waits until the plan of a policy has so many rows, and all are met.
+func (r folderRig) awaitMet(policy string, rows int) {
+	r.t.Helper()
+	var plan shape.PolicyPlan
+	defer func() {
+		if r.t.Failed() {
+			r.t.Logf("%+v", plan.Items)
 		}
-		for _, h := range r.holders {
-			h.Restart()
-			r.online(h.machine)
-		}
-	}
+	}()
+	r.Eventually(policy+" to be met", func() bool {
+		plan = shape.PolicyPlan{}
+		r.Do("POST", policy+"/dry-run", nil, 200, &plan)
+		return plan.Counts["met"] == rows && len(plan.Items) == rows
+	})
 }

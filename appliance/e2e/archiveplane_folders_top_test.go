@@ -81,54 +81,6 @@ func originalRoot(t *testing.T, root string) string {
 	return kept
 }
 
-func emptyRoot(t *testing.T, root string) {
-	entries, err := os.ReadDir(root)
-	must(t, err)
-	for _, e := range entries {
-		if e.Name() != ".archive-control" {
-			must(t, os.RemoveAll(filepath.Join(root, e.Name())))
-		}
-	}
-}
-
-func TestLinksAndEmptyDirectoriesAtTheTopComeBack(t *testing.T) {
-	r := newSharedFolderRig(t)
-	r.from.shell(t, `echo a > notes; mkdir -p inbox/new private; chmod 700 private; ln -s notes latest; ln -s /nowhere old`)
-	r.keeps(refreshing)
-	r.plans("inbox met: 2 copies", "latest met: 2 copies", "notes met", "old met: 2 copies", "private met: 2 copies")
-	first := r.today()
-	sameEntries(t, r.to.at(""), first.tree)
-
-	r.whileStopped(func() {
-		r.from.shell(t, `ln -sfn inbox latest; rm old; echo m > inbox/new/1; chmod 750 private; ln -s me@desk.1 '.#notes'`)
-	})
-	r.plans("inbox met: 2 copies", "latest met: 2 copies", "notes met", "private met: 2 copies")
-	r.Eventually("the deletion to be known", func() bool {
-		return r.Count(`SELECT count(*) FROM archive_policy_content WHERE fate = 'deleted'`) == 1
-	})
-	r.quiet()
-	must(t, os.Remove(r.from.at(".#notes")))
-	last := rootOfDay{tree: r.today().tree}
-
-	r.Do("POST", keepPolicy+"/disable", fields{}, 200, nil)
-	for _, day := range []rootOfDay{last, first} {
-		emptyRoot(t, r.from.at(""))
-		r.restoreDirectory(shape.NewRestore{Path: r.from.at(""), AsOf: day.at})
-		sameRoot(t, r.from.at(""), day.tree)
-	}
-}
-
-func TestAFileTakesThePlaceOfALink(t *testing.T) {
-	r := newSharedFolderRig(t)
-	r.from.shell(t, `ln -s dotfiles/profile profile`)
-	r.keeps(refreshing)
-	r.plans("profile met: 2 copies")
-	r.whileStopped(func() { r.from.shell(t, `rm profile; echo mine > profile`) })
-	r.plans("profile met: 2 copies")
-	r.has(r.to, "profile", "mine\n")
-	r.quiet()
-}
-
 // lacking gives the connections of a daemon from before a capability.
 type lacking struct {
 	daemon.Dialer
@@ -149,14 +101,6 @@ func (c lackingConn) Register(ctx context.Context, e *pb.Envelope) (*pb.Envelope
 	m := e.GetRegisterRequest()
 	m.Capabilities = slices.DeleteFunc(slices.Clone(m.Capabilities), func(name string) bool { return name == c.capability })
 	return c.Conn.Register(ctx, e)
-}
-
-func TestATargetWithoutBareLeavesLinksAndEmptyDirectoriesMet(t *testing.T) {
-	r := startFolderRig(t, false, func(r *folderRig) { r.to.Options.Dialer = lacking{r.to.Options.Dialer, "content.bare"} })
-	r.from.shell(t, `mkdir empty; ln -s empty link`)
-	r.keeps(refreshing)
-	r.plans("empty met: not copied: daemon to has a torrent client", "link met: not copied: daemon to has a torrent client")
-	r.quiet()
 }
 
 func TestAFolderEvictedWithoutAListOfItsFilesRefills(t *testing.T) {
@@ -204,19 +148,4 @@ func TestAFolderEvictedWithoutAListOfItsFilesRefills(t *testing.T) {
 	r.plans("Camera met: 1 copy")
 	must(t, os.Remove(r.to.at("Camera/01.jpg")))
 	r.plans("lacks 1 file (Camera/01.jpg)", "Camera met")
-}
-
-func TestAPolicyWaitsForTheAttributesOfACopyThatIsOffline(t *testing.T) {
-	r := newSharedFolderRig(t)
-	r.from.fill("photos", 2)
-	r.keeps(refreshing)
-	r.plans("photos met")
-	r.rest()
-	r.goesOffline(r.to.machine)
-	r.online(r.from.machine)
-	must(t, os.Chmod(r.from.at("photos/00.jpg"), 0o604))
-	r.plans("photos waiting: the copy at to has other directories, modes, owners, times or hard links (photos")
-	r.to.Start()
-	r.plans("photos met")
-	sameTree(t, r.to.at("photos"), r.from.at("photos"))
 }

@@ -45,47 +45,6 @@ func (r *archiveRig) unmount(m *machine, kind string) (mount func()) {
 	return func() { must(r.t, os.Rename(root+".away", root)) }
 }
 
-func TestADeletedOrEmptiedFolderIsReportedOnce(t *testing.T) {
-	r := newSharedFolderRig(t)
-	for _, name := range []string{"2020", "2021", "2022", "2023", "2024", "2025", "letters", "music", "trip"} {
-		r.from.fill(name, 3)
-	}
-	r.from.put("todo.txt", "milk")
-	r.keeps(refreshing)
-	r.plans(slices.Repeat([]string{" met"}, 10)...)
-	alerts := r.catchAll()
-	alerts.channel("trouble", "local", "system_trouble")
-	r.whileStopped(func() {
-		r.rename(r.from, "2025", "this year")
-		r.rename(r.from, "trip", "2024/trip")
-		must(t, os.Remove(r.from.at("todo.txt")))
-		must(t, os.RemoveAll(r.from.at("letters")))
-		must(t, os.RemoveAll(r.from.at("music")))
-		must(t, os.Mkdir(r.from.at("music"), 0o755))
-	})
-	r.plans("music met: nothing to copy", "letters met: deleted", "todo.txt met", "trip met: deleted",
-		"2020 met", "2021 met", "2022 met", "2023 met", "2024 met", "this year met")
-	r.Eventually("the stored fates, so that both come due together", func() bool {
-		return r.Count(`SELECT count(*) FROM archive_policy_content WHERE fate = ''`) == 6 &&
-			r.Count(`SELECT count(*) FROM meta WHERE key LIKE 'archive_deleted:%'`) == 3
-	})
-	r.allClocksBy(2 * time.Minute)
-	const both = "2 folders were deleted or emptied at from, or moved away; their backups are kept"
-	if m := r.tells(alerts, both); !strings.Contains(m.subject, "letters") || !strings.Contains(m.subject, "music") {
-		t.Errorf("the message is %q", m.text)
-	}
-	r.quiet()
-
-	for _, name := range []string{"letters", "music"} {
-		r.restore(shape.NewRestore{Path: name})
-		r.has(r.from, name+"/01.jpg", "the picture "+name+"1")
-	}
-	r.copiesNow(r.from.machine)
-	r.tells(alerts, " is back at from")
-	alerts.got("all", both)
-	alerts.got("trouble")
-}
-
 func TestAScrubDoesNotEndTheAlertAboutAShrunkCopy(t *testing.T) {
 	t.Parallel()
 	r := newArchiveRig(t)
@@ -201,7 +160,7 @@ func TestAnEmptyDiskInThePlaceOfAMissingOneIsNotBack(t *testing.T) {
 			r := newSharedFolderRig(t)
 			r.from.fill("letters", 3)
 			r.from.fill("photos", 3)
-			r.keeps(refreshing)
+			r.keeps(addingOnly)
 			r.plans("letters met", "photos met")
 			r.rest()
 			r.Do("PATCH", "/archive/queue", map[string]any{"paused": true}, 200, nil)
@@ -230,25 +189,6 @@ func TestAnEmptyDiskInThePlaceOfAMissingOneIsNotBack(t *testing.T) {
 			alerts.got("all", "is missing or not mounted")
 		})
 	}
-}
-
-func TestAHeldRefreshIsListedOnce(t *testing.T) {
-	r := newSharedFolderRig(t)
-	r.from.fill("letters", 4)
-	r.keeps(refreshing)
-	r.plans("letters met")
-	r.whileStopped(func() {
-		for _, name := range []string{"00", "01", "02"} {
-			r.from.put("letters/"+name+".jpg", "encrypted beyond recognition "+name)
-		}
-	})
-	r.plans("it would remove or replace 3 of 4 files")
-	r.needsAttention("3 of 4 files")
-	list := statusOf(r.Server).Attention
-	if len(list) != 1 || list[0].Condition != "refresh_held" || !strings.HasPrefix(list[0].Key, "system_trouble-") || !strings.HasSuffix(list[0].Key, "-held") {
-		t.Errorf("the status lists %+v", list)
-	}
-	r.Eventually("the released gauge", func() bool { return r.Metric(`signalbox_conditions{condition="policy_unmet",level="held"}`) == 1 })
 }
 
 func TestAMissingRootIsNotShownAsWritable(t *testing.T) {

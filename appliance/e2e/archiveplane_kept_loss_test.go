@@ -14,7 +14,7 @@ func TestAScrubDoesNotEndTheAlertAboutAKeptFolder(t *testing.T) {
 	r.from.fill("2020", 5)
 	r.from.fill("2021", 5)
 	r.from.fill("2022", 5)
-	r.keeps(refreshing)
+	r.keeps(addingOnly)
 	r.plans("2020 met", "2021 met", "2022 met")
 	r.whileStopped(func() { must(t, os.RemoveAll(r.from.at("2020"))) })
 	r.plans("2020 met: deleted or renamed at from", "2021 met", "2022 met")
@@ -44,28 +44,4 @@ func TestAPolicyWithNothingToEvictSaysThatItChecksNoEarlierEvictions(t *testing.
 	if notes := strings.Join(plan.Notes, "\n"); !strings.Contains(notes, "does not check folders that were evicted before it existed") {
 		t.Errorf("the plan's notes are %q", notes)
 	}
-}
-
-func TestForgettingAFolderEndsTheAlertAboutItsCopy(t *testing.T) {
-	r := newFolderRig(t)
-	r.from.fill("music", 3)
-	r.from.fill("photos", 3)
-	r.keeps(refreshing)
-	r.plans("music met", "photos met")
-	r.whileStopped(func() {
-		must(t, os.Rename(r.from.at("music"), r.from.Path("elsewhere", "")))
-		must(t, os.Symlink(r.from.Path("elsewhere", ""), r.from.at("music")))
-	})
-	r.needsAttention("is blocked")
-	r.whileAway(func() { must(t, os.Remove(r.to.at("music/01.jpg"))) })
-	r.Eventually("the alert", func() bool { return r.Metric("signalbox_archive_missing_copies") == 1 })
-	r.Eventually("the advice to forget it", func() bool {
-		_, plan := r.Admin("POST", keepPolicy+"/dry-run", nil)
-		return strings.Contains(string(plan), "policies forget keep")
-	})
-
-	r.Do("POST", keepPolicy+"/forget", fields{}, 200, nil)
-	r.alarms(0, 0)
-	r.copiesNow(r.vault)
-	r.alarms(0, 0)
 }

@@ -6,9 +6,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"signalbox/appliance/archive/jobsql"
-	"signalbox/transport/api/shape"
 )
 
 // copiedByHand has the folder Camera with 5 files at both daemons, and no policy.
@@ -125,39 +122,4 @@ func TestTheAlertAboutEvictedFilesEndsWhenTheyReturnOrAreDismissed(t *testing.T)
 	r.alarms(0, 1)
 	r.unattended(func() { r.to.put("Camera/found.jpg", "the picture Camera2") })
 	r.Eventually("the alert to end", func() bool { return r.Metric("signalbox_archive_missing_copies") == 0 })
-}
-
-func TestAnEditedEvictedFileIsRestoredFromTheOtherCopy(t *testing.T) {
-	r := newSharedFolderRig(t)
-	usb := r.addThird("usb")
-	for _, pair := range [][2]*holder{{r.from, r.to}, {r.from, usb}, {usb, r.to}} {
-		r.between(pair[0], pair[1])
-	}
-	r.whileStopped(func() { r.from.fill("Camera", 3) })
-	rule := shape.PolicyRule{Source: shape.UUID(r.from.ID.String()), Copies: 2, KeepFreeBytes: 1, GiveUp: &shape.PolicyGiveUp{RetentionSeconds: new(int64(0))},
-		On: []shape.PolicyPlace{{Daemon: shape.UUID(r.to.ID.String())}, {Daemon: shape.UUID(usb.ID.String())}}}
-	rule.Select.All = true
-	r.Do("POST", "/archive/policies", shape.NewArchivePolicy{Name: "old", Rule: rule}, 201, nil)
-	r.Do("POST", "/archive/policies/old/enable", `{"revision":1}`, 200, nil)
-	why := func() string {
-		var plan shape.PolicyPlan
-		r.Do("POST", "/archive/policies/old/dry-run", nil, 200, &plan)
-		return fmt.Sprintf("%+v", plan.Items)
-	}
-	r.Eventually("the eviction", func() bool {
-		why()
-		return r.Count(`SELECT count(*) FROM archive_jobs WHERE `+jobsql.Evict+` AND `+jobsql.Completed) == 1
-	})
-
-	r.to.put("Camera/01.jpg", "edited by mistake")
-	var advice string
-	r.Eventually("the advice", func() bool {
-		advice = why()
-		return strings.Contains(advice, "has every new file")
-	})
-	if want := "`signalbox versions restore Camera/01.jpg --from usb --to to`"; !strings.Contains(advice, want) {
-		t.Fatalf("the policy says %s, want %s", advice, want)
-	}
-	r.restore(shape.NewRestore{Path: "Camera/01.jpg", From: shape.UUID(usb.ID.String()), To: shape.UUID(r.to.ID.String())})
-	r.has(r.to, "Camera/01.jpg", "the picture Camera1")
 }

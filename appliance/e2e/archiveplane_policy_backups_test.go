@@ -11,22 +11,6 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-// backsUp waits until a policy has so many backups, all safe, and no other rows.
-func (r folderRig) backsUp(policy string, backups int) {
-	r.t.Helper()
-	var plan shape.PolicyPlan
-	defer func() {
-		if r.t.Failed() {
-			r.t.Logf("%+v", plan.Items)
-		}
-	}()
-	r.Eventually("the backups of "+policy, func() bool {
-		plan = shape.PolicyPlan{}
-		r.Do("POST", policy+"/dry-run", nil, 200, &plan)
-		return plan.Counts["met"] == backups && len(plan.Items) == backups
-	})
-}
-
 func TestAPolicyBacksFoldersUpWithoutJobs(t *testing.T) {
 	r := newFolderRig(t)
 	r.from.fill("photos", 5)
@@ -98,12 +82,12 @@ func TestACopyOfACopyHasTheHistoryAndNeverGoesBack(t *testing.T) {
 	r.from.put("notes/a", "first")
 	r.from.fill("notes", 5)
 	r.to.fill("own", 2)
-	r.chainOver(r.to, usb)
-	r.backsUp(keepPolicy, 1)
-	r.backsUp(drawerPolicy, 2)
+	r.chainOver(r.to, usb, refreshing)
+	r.awaitMet(keepPolicy, 1)
+	r.awaitMet(drawerPolicy, 2)
 	r.from.put("notes/a", "second")
-	r.backsUp(keepPolicy, 1)
-	r.backsUp(drawerPolicy, 2)
+	r.awaitMet(keepPolicy, 1)
+	r.awaitMet(drawerPolicy, 2)
 	r.has(usb, "notes/a", "second")
 	r.has(usb, "own/01.jpg", "the picture own1")
 	if versions := r.versions("notes/a"); !slices.ContainsFunc(versions.Items, func(v shape.FileVersion) bool { return v.Daemon == "usb" }) {
@@ -114,9 +98,9 @@ func TestACopyOfACopyHasTheHistoryAndNeverGoesBack(t *testing.T) {
 		On: []shape.PolicyPlace{{Daemon: shape.UUID(r.from.ID.String())}}}
 	rule.Select.All = true
 	r.Do("PUT", drawerPolicy, shape.ArchivePolicyChange{Rule: rule}, 200, nil)
-	r.backsUp(drawerPolicy, 1)
+	r.awaitMet(drawerPolicy, 1)
 	r.has(r.from, "own/01.jpg", "the picture own1")
-	r.backsUp(keepPolicy, 1)
+	r.awaitMet(keepPolicy, 1)
 	r.quiet()
 }
 
@@ -136,7 +120,7 @@ func TestAFolderIsEvictedOnceBothOfItsBackupsHaveIt(t *testing.T) {
 			r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
 			return len(trash(t, r.from.machine)) == n
 		})
-		r.backsUp(keepPolicy, 2)
+		r.awaitMet(keepPolicy, 2)
 	}
 	evicted(1)
 
@@ -154,7 +138,7 @@ func TestAFolderIsEvictedOnceBothOfItsBackupsHaveIt(t *testing.T) {
 	}
 	r.later(8 * 24 * time.Hour)
 	r.Eventually("the purges", func() bool { return len(trash(t, r.from.machine)) == 0 })
-	r.backsUp(keepPolicy, 2)
+	r.awaitMet(keepPolicy, 2)
 
 	r.restore(shape.NewRestore{Path: "Camera/1.jpg"})
 	r.plans("Camera waiting: it was restored, so the source stays for a week", "met", "met")

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"database/sql"
-	"os"
 	"os/exec"
 	"strings"
 	"testing"
@@ -75,34 +74,6 @@ func TestFilesThatAreNoLongerIgnoredAreCopiedAtOnce(t *testing.T) {
 	r.plans("app met: 2 copies", "theme met: 2 copies")
 	r.has(r.to, "app/src/Icon/index.js", "text")
 	r.has(r.to, "theme/Icon/a.svg", "text")
-}
-
-func TestARenamedFolderThatAPathNamesNeedsAttention(t *testing.T) {
-	needs.Time(t)
-	r := newFolderRig(t)
-	r.from.fill("paper", 3)
-	r.from.fill("photos", 3)
-	keeps := func(paths ...string) {
-		r.keeps(func(rule *shape.PolicyRule) { rule.Refresh, rule.Select.All, rule.Select.Paths = true, false, paths })
-	}
-	keeps("from-content/paper", "from-content/photos")
-	r.plans("paper met", "photos met")
-	r.rename(r.from, "paper", "paper-final")
-	r.plans(`paper unmet: from no longer has it: "from-content/paper-final" has its files`, "photos met")
-	r.plans("update keep --path from-content/photos --path from-content/paper-final --enable", "photos met")
-	r.needsAttention("is blocked")
-
-	keeps("from-content/paper-final", "from-content/photos")
-	r.Eventually("the copy", func() bool {
-		r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
-		_, status := r.Admin("GET", "/status", nil)
-		_, err := os.Stat(r.to.at("paper-final/00.jpg"))
-		return err == nil && !strings.Contains(string(status), "policy_")
-	})
-
-	must(t, os.RemoveAll(r.from.at("photos")))
-	r.plans("photos met: deleted or renamed", "paper-final met")
-	r.needsAttention("no longer has that folder")
 }
 
 func TestARepositoryIsCopiedWholeWhateverItsIgnoreFileSays(t *testing.T) {

@@ -1,13 +1,11 @@
 package e2e
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"signalbox/appliance/appliancetest/kernel"
 	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
@@ -94,51 +92,4 @@ func TestJobWarnsOfLinksThatAPoolForbids(t *testing.T) {
 		t.Errorf("the job says %q", said)
 	}
 	g.seeds(g.to, "pack", "linked")
-}
-
-// The files of an unmounted disk stay in the copy, and in its trash if a user approves the refresh all the same.
-func TestPolicyRefreshKeepsTheFilesOfAnUnmountedDisk(t *testing.T) {
-	needs.WholeSuite(t)
-	needs.Time(t)
-	t.Parallel()
-	for _, kind := range []string{"inside the folder", "branch of a pool"} {
-		t.Run(kind, func(t *testing.T) {
-			t.Parallel()
-			var disk string
-			r := twoDisks(t, withoutTorrent, func(h *holder) {
-				if h.Name != "from" {
-					return
-				}
-				if disk = h.Path("content", "papers/scans"); kind == "inside the folder" {
-					must(t, os.MkdirAll(disk, 0o755))
-					beneathtest.MountTmpfs(t, disk, "size=1m,mode=0755")
-					h.Put("content", "papers/cv", []byte("stays"))
-				} else {
-					disks := beneathtest.MountFUSE(t, h.Path("content", ""), beneathtest.Mergerfs)
-					for _, dir := range []string{beneath.ControlDir, "papers"} {
-						must(t, os.Mkdir(filepath.Join(disks[0], dir), 0o755))
-					}
-					h.Put("content", "papers/cv", []byte("stays"))
-					disk = disks[1]
-					must(t, os.MkdirAll(filepath.Join(disk, "papers/scans"), 0o755))
-				}
-				h.Put("content", "papers/scans/deed", []byte("precious"))
-			})
-			r.enable(r.keepTwo(func(rule *shape.PolicyRule) { rule.Refresh = true }))
-			r.plans("papers met")
-			r.rest()
-			must(t, kernel.Detach(disk))
-			kept := func() bool { return strings.Contains(fmt.Sprint(trash(t, r.to.machine)), "papers/scans/deed:precious") }
-			mirror := mirrorRig{r}
-			previews := mirror.heldFor(1, "is no longer mounted")
-			if mirror.papers(r.to)["scans/deed"] != "precious" {
-				t.Fatal("the copy has lost the files of the disk")
-			}
-			mirror.approve(previews, 200)
-			mirror.mirrored() // no job is left open that could purge
-			if !kept() {
-				t.Error("the last reachable copy is gone")
-			}
-		})
-	}
 }

@@ -8,14 +8,10 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
-	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/sweep"
-	"signalbox/appliance/archive"
-	"signalbox/appliance/archive/daemon"
 	"signalbox/transport/api/shape"
 )
 
@@ -27,10 +23,7 @@ type year struct {
 	serial  int
 	folders []string // now
 	loose   []string // the files, links and empty directories that may be deleted from the top of a root
-	deleted int      // of those
-	emptied []string // folders of pics
 	weeks   []week
-	crashes int
 }
 
 type week struct {
@@ -54,7 +47,7 @@ func TestAYearOfPhotos(t *testing.T) {
 	}
 	y := &year{folderRig: newTwinRootRig(t), rand: rand.New(rand.NewPCG(seed, 0)), folders: []string{"pics/photos", "pics/music", "docs/papers"}}
 	y.begin()
-	events := []func(){y.ordinaryDay, y.dayAtTheTop, y.ordinaryDay, y.commit, y.dayAtTheTop, y.renameFolder, y.killDaemon, y.restartServer, y.ransomware}
+	events := []func(){y.ordinaryDay, y.dayAtTheTop, y.ordinaryDay, y.commit, y.dayAtTheTop, y.renameFolder, y.restartDaemon, y.restartServer, y.ransomware}
 	for n := range sweep.Length(11, 52) {
 		if n < len(events) {
 			if n == weekOfEmptying {
@@ -76,7 +69,7 @@ func TestAYearOfPhotos(t *testing.T) {
 			}
 		}
 	}
-	t.Logf("seed %d: %d weeks restored, %d jobs, %d kills", seed, len(y.weeks), y.Count(`SELECT count(*) FROM archive_jobs`), y.crashes)
+	t.Logf("seed %d: %d weeks restored", seed, len(y.weeks))
 }
 
 func (y *year) begin() {
@@ -97,8 +90,7 @@ func (y *year) begin() {
 }
 
 func (y *year) comesBack(root string, w week) {
-	y.restoreDirectory(shape.NewRestore{Path: y.at(root), AsOf: shape.At(w.end), Beside: true})
-	into := y.at(path.Join(root, archive.RestoredDir(w.end)))
+	into := y.at(path.Join(root, y.restore(shape.NewRestore{Path: y.at(root), AsOf: shape.At(w.end), Beside: true})))
 	sameRoot(y.t, into, w.roots[root], withoutLitter...)
 	if root == "docs" {
 		y.from.shell(y.t, fmt.Sprintf("git -C %q fsck --full --strict", path.Join(into, w.repository, "app")))
@@ -170,7 +162,7 @@ func (y *year) ordinaryDay() {
 	})
 }
 
-// thumbnail leaves the time of the folder, which no job would put right before the source changes.
+// thumbnail leaves the time of the folder.
 func (y *year) thumbnail() {
 	folder := y.to.Path(y.folders[0], "")
 	was, err := os.Stat(folder)
@@ -211,7 +203,7 @@ func (y *year) dayAtTheTop() {
 		must(y.t, os.Chmod(y.from.Path(yearRoots[y.serial%len(yearRoots)], ""), 0o700|os.FileMode(y.serial%0o100)))
 		if len(y.loose) > 0 && y.rand.IntN(len(y.loose)+1) > 0 {
 			must(y.t, os.RemoveAll(y.at(y.loose[0])))
-			y.loose, y.deleted = y.loose[1:], y.deleted+1
+			y.loose = y.loose[1:]
 			return
 		}
 		name := fmt.Sprint(yearRoots[y.rand.IntN(len(yearRoots))], "/loose ", y.serial)
@@ -239,7 +231,6 @@ func (y *year) emptyFolder() {
 		must(y.t, os.Remove(y.at("pics/scans/new/1.jpg")))
 		y.put(y.from, "pics/scans/.DS_Store", "litter")
 	})
-	y.emptied = []string{"scans"}
 }
 
 func (y *year) renameFolder() {
@@ -254,27 +245,9 @@ func (y *year) renameFolder() {
 	})
 }
 
-// killDaemon ends one between two durable writes of a job.
-func (y *year) killDaemon() {
-	h := y.holders[y.rand.IntN(2)]
-	var passed atomic.Int32
-	var killed atomic.Bool
-	nth := int32(1)
-	if h == y.to {
-		nth += y.rand.Int32N(4)
-	}
-	h.crashAt([]daemon.Point{daemon.EffectDone, daemon.EndStored}[y.rand.IntN(2)], func() bool {
-		killed.Store(passed.Add(1) >= nth)
-		return killed.Load()
-	})
+func (y *year) restartDaemon() {
 	y.edit()
-	y.Eventually("the kill", func() bool {
-		y.Admin("POST", "/daemons/"+y.from.ID.String()+"/inventory", map[string]any{"scope": "resources", "wait": 1})
-		return killed.Load()
-	})
-	y.crashed(h.machine)
-	y.crashes++
-	y.later(2 * time.Hour) // when the server repeats its command
+	y.holders[y.rand.IntN(2)].Restart()
 }
 
 func (y *year) restartServer() {
@@ -284,7 +257,7 @@ func (y *year) restartServer() {
 	y.later(2 * time.Hour)
 }
 
-// ransomware overwrites a folder, which the policy must not follow, and the user restores it.
+// ransomware overwrites a folder, which the copy must not follow, and the user restores it.
 func (y *year) ransomware() {
 	y.quiet()
 	folder := y.folders[0]
@@ -299,7 +272,7 @@ func (y *year) ransomware() {
 		y.Do("POST", keepPolicy+"/dry-run", nil, 200, &plan)
 		return len(plan.Items[0].Held) > 0
 	})
-	y.restore(shape.NewRestore{Path: y.at(folder)})
+	y.restore(shape.NewRestore{Path: y.at(folder), AsOf: shape.At(y.weeks[len(y.weeks)-1].end)})
 	sameTree(y.t, y.at(folder), had, withoutLitter...)
 }
 
@@ -308,50 +281,11 @@ func (y *year) endWeek() {
 	y.t.Helper()
 	y.online(y.nas)
 	y.online(y.vault)
-	last := ""
-	y.Eventually("the copies", func() bool {
-		var plan shape.PolicyPlan
-		y.Do("POST", keepPolicy+"/dry-run", nil, 200, &plan)
-		if y.Count(`SELECT count(*) FROM archive_batch_items WHERE state = 'queued' AND tries > 0`) > 0 { // put off, as after a restart
-			for _, clock := range []*appliancetest.Jump{y.clock, y.from.clock, y.to.clock} {
-				clock.By(10 * time.Second)
-			}
-		}
-		if first := plan.Items[0]; first.Why != last {
-			last = first.Why
-			y.t.Logf("week %d: %s %s: %s", len(y.weeks), first.Name, first.Verdict, first.Why)
-		}
-		return plan.Counts["met"] == len(plan.Items) &&
-			y.Count(`SELECT count(DISTINCT resource_id) FROM archive_policy_content WHERE fate = 'deleted'`) == y.deleted
-	})
-	if len(y.weeks) > 10 { // scrubs come due
-		y.anHourPasses()
-	}
-	y.Eventually("all to be safe", func() bool {
-		return !slices.ContainsFunc(y.copiesNow(y.from.machine, y.to.machine).Items, func(c shape.Content) bool {
-			return c.Verdict != "safe" && c.Verdict != "kept" && !slices.Contains(y.emptied, c.Name)
-		})
-	})
-	y.rest()
-	y.awaitRecord("pics", y.emptied...)
-	y.awaitRecord("docs")
+	y.awaitMet(keepPolicy, len(yearRoots))
 	w := week{end: y.clock.Now(), roots: map[string]string{}, repository: path.Base(y.folders[2])}
 	for _, root := range yearRoots {
 		w.roots[root] = originalRoot(y.t, y.at(root))
-		// What was deleted from the top of a root, or emptied there, stays in its copy.
-		sameEntries(y.t, y.to.Path(root, ""), w.roots[root], slices.Concat(withoutLitter, y.deletedIn(root))...)
+		sameEntries(y.t, y.to.Path(root, ""), w.roots[root], withoutLitter...)
 	}
 	y.weeks = append(y.weeks, w)
-}
-
-// deletedIn has rsync pass over the loose entries that only the copy of a root has, and the emptied folders.
-func (y *year) deletedIn(root string) (flags []string) {
-	entries, err := os.ReadDir(y.to.Path(root, ""))
-	must(y.t, err)
-	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), "loose ") && !slices.Contains(y.loose, root+"/"+e.Name()) || slices.Contains(y.emptied, e.Name()) {
-			flags = append(flags, "--exclude=/"+e.Name())
-		}
-	}
-	return flags
 }

@@ -1,6 +1,8 @@
 package e2e
 
 import (
+	"fmt"
+	"os"
 	"sync"
 	"time"
 
@@ -27,20 +29,31 @@ var policyCases = map[*condition.Condition]conditionCase{
 	},
 	condition.RefreshHeld: func(r *conditionRig) func() {
 		a := r.startArchive(notify.Recovered)
-		a.putFolder("films")
-		a.putFolder("music")
-		a.enablePolicy("keep", a.nas, a.vault, map[string]any{"copies": 1, "refresh": true, "refresh_limit_percent": 30})
-		a.Eventually("the copies", func() bool { return a.Count(`SELECT count(*) FROM archive_batch_items WHERE state = 'done'`) == 2 })
-		a.rest()
-		encrypt := func(name string) func() {
-			a.Do("PATCH", "/archive/queue", map[string]any{"paused": true}, 200, nil)
-			a.nas.Put("content", name+"/a", []byte("encrypted "+name))
-			a.nas.Put("content", name+"/b/c", []byte("encrypted too"))
-			a.Do("PATCH", "/archive/queue", map[string]any{"paused": false}, 200, nil)
-			return func() { a.putFolder(name) }
+		write := func(m *machine, text string) {
+			for i := range 30 {
+				m.Put("content", fmt.Sprint(m.Name, "/", i), fmt.Append(nil, text, m.Name, i))
+			}
+			a.Do("POST", "/archive/policies/"+m.Name+"/dry-run", nil, 200, nil)
 		}
-		r.second = func() func() { return encrypt("music") }
-		return encrypt("films")
+		encrypt := func(m *machine) func() {
+			a.connectedAgain()
+			a.enablePolicy(m.Name, m, a.vault, map[string]any{"copies": 1, "refresh": true})
+			a.Do("POST", "/archive/policies/"+m.Name+"/routes", "{}", 200, nil)
+			a.Eventually("the backup", func() bool {
+				write(m, "plain")
+				_, err := os.Stat(a.vault.Path("content", m.Name+"/29"))
+				return err == nil
+			})
+			write(m, "encrypted")
+			return func() { write(m, "plain") }
+		}
+		r.second = func() func() {
+			laptop := a.machine("laptop")
+			laptop.Start()
+			a.online(laptop)
+			return encrypt(laptop)
+		}
+		return encrypt(a.nas)
 	},
 	condition.PolicyInterrupted: perPolicy(notify.Removed, func(a *archiveRig, name string) func() {
 		a.enablePolicy(name, a.nas, a.vault, selectsNothing)
