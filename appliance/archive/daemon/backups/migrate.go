@@ -42,7 +42,12 @@ func (c *call) migrate(q *pb.MigrateRoot) (*pb.BackupResponse, error) {
 		}
 		return archive.BackupName(sourceOf(s))
 	}
-	facts.Made = func(b migrate.Backup) error { return writeSource(c.root, b.Name, sourceOf(b.Source)) }
+	facts.Made = func(b migrate.Backup) error {
+		if readSource(c.root, b.Name).GetDaemon() != "" { // a run has written it before a rollback, and knew better
+			return nil
+		}
+		return writeSource(c.root, b.Name, sourceOf(b.Source))
+	}
 	facts.Now = c.o.Clock.Now()
 	_, err = migrate.Run(c.ctx, c.root, facts)
 	return &pb.BackupResponse{}, err

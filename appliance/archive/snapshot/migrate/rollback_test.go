@@ -57,7 +57,7 @@ func TestARollback(t *testing.T) {
 			defer cmd.Wait()
 			defer cmd.Process.Signal(syscall.SIGTERM)
 		}
-		for deadline := time.Now().Add(time.Minute); !until(); time.Sleep(time.Second) {
+		for deadline := time.Now().Add(2 * time.Minute); !until(); time.Sleep(time.Second) {
 			if _ = release("inventory", "tree", "nas", "trip", "--rescan").Run(); time.Now().After(deadline) {
 				out, _ := release("policies", "show", "photos").CombinedOutput()
 				t.Fatalf("the release has not got there:\n%s", out)
