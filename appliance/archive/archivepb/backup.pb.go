@@ -841,8 +841,8 @@ type ScanSource struct {
 	OtherBackupIds []string `protobuf:"bytes,3,rep,name=other_backup_ids,json=otherBackupIds,proto3" json:"other_backup_ids,omitempty"`
 	// Required.
 	Scope *BackupScope `protobuf:"bytes,4,opt,name=scope,proto3" json:"scope,omitempty"`
-	// Read every file.
-	Scrub bool `protobuf:"varint,5,opt,name=scrub,proto3" json:"scrub,omitempty"`
+	// Files to read although they seem unchanged.
+	Scrub *ScrubPart `protobuf:"bytes,5,opt,name=scrub,proto3" json:"scrub,omitempty"`
 	// Paths to capture, from the last report; at most 100.
 	Busy          []string `protobuf:"bytes,6,rep,name=busy,proto3" json:"busy,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -907,11 +907,11 @@ func (x *ScanSource) GetScope() *BackupScope {
 	return nil
 }
 
-func (x *ScanSource) GetScrub() bool {
+func (x *ScanSource) GetScrub() *ScrubPart {
 	if x != nil {
 		return x.Scrub
 	}
-	return false
+	return nil
 }
 
 func (x *ScanSource) GetBusy() []string {
@@ -1250,20 +1250,86 @@ func (x *ExpireSnapshots) GetKeepDeleted() *durationpb.Duration {
 	return nil
 }
 
-// ScrubBackup reads a whole backup from its disk.
+// ScrubPart is the contents whose SHA-256 begins with two bytes in a range. A scrub goes part by part, so that it can be resumed.
+type ScrubPart struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Below 65536.
+	From uint32 `protobuf:"varint,1,opt,name=from,proto3" json:"from,omitempty"`
+	// The first that is not in it; 0 for the end.
+	To uint32 `protobuf:"varint,2,opt,name=to,proto3" json:"to,omitempty"`
+	// 0 for no limit.
+	BytesPerSecond uint64 `protobuf:"varint,3,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *ScrubPart) Reset() {
+	*x = ScrubPart{}
+	mi := &file_archive_control_v1_backup_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ScrubPart) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ScrubPart) ProtoMessage() {}
+
+func (x *ScrubPart) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_backup_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ScrubPart.ProtoReflect.Descriptor instead.
+func (*ScrubPart) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *ScrubPart) GetFrom() uint32 {
+	if x != nil {
+		return x.From
+	}
+	return 0
+}
+
+func (x *ScrubPart) GetTo() uint32 {
+	if x != nil {
+		return x.To
+	}
+	return 0
+}
+
+func (x *ScrubPart) GetBytesPerSecond() uint64 {
+	if x != nil {
+		return x.BytesPerSecond
+	}
+	return 0
+}
+
+// ScrubBackup reads a backup from its disk.
 type ScrubBackup struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set corrupt files aside, and fetch what is lost. Without it nothing is written, and runs go on.
 	Repair bool `protobuf:"varint,1,opt,name=repair,proto3" json:"repair,omitempty"`
 	// Where to fetch from; at most 16.
-	Origins       []*BackupOrigin `protobuf:"bytes,2,rep,name=origins,proto3" json:"origins,omitempty"`
+	Origins []*BackupOrigin `protobuf:"bytes,2,rep,name=origins,proto3" json:"origins,omitempty"`
+	// Without it, all is read.
+	Part          *ScrubPart `protobuf:"bytes,3,opt,name=part,proto3" json:"part,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ScrubBackup) Reset() {
 	*x = ScrubBackup{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[11]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1275,7 +1341,7 @@ func (x *ScrubBackup) String() string {
 func (*ScrubBackup) ProtoMessage() {}
 
 func (x *ScrubBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[11]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1288,7 +1354,7 @@ func (x *ScrubBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubBackup.ProtoReflect.Descriptor instead.
 func (*ScrubBackup) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{11}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ScrubBackup) GetRepair() bool {
@@ -1301,6 +1367,13 @@ func (x *ScrubBackup) GetRepair() bool {
 func (x *ScrubBackup) GetOrigins() []*BackupOrigin {
 	if x != nil {
 		return x.Origins
+	}
+	return nil
+}
+
+func (x *ScrubBackup) GetPart() *ScrubPart {
+	if x != nil {
+		return x.Part
 	}
 	return nil
 }
@@ -1322,7 +1395,7 @@ type BackupQuery struct {
 
 func (x *BackupQuery) Reset() {
 	*x = BackupQuery{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[12]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1334,7 +1407,7 @@ func (x *BackupQuery) String() string {
 func (*BackupQuery) ProtoMessage() {}
 
 func (x *BackupQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[12]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1347,7 +1420,7 @@ func (x *BackupQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupQuery.ProtoReflect.Descriptor instead.
 func (*BackupQuery) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{12}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *BackupQuery) GetTopic() BackupTopic {
@@ -1393,7 +1466,7 @@ type StoredBackup struct {
 
 func (x *StoredBackup) Reset() {
 	*x = StoredBackup{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[13]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1405,7 +1478,7 @@ func (x *StoredBackup) String() string {
 func (*StoredBackup) ProtoMessage() {}
 
 func (x *StoredBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[13]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1418,7 +1491,7 @@ func (x *StoredBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredBackup.ProtoReflect.Descriptor instead.
 func (*StoredBackup) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{13}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *StoredBackup) GetRootId() string {
@@ -1463,7 +1536,7 @@ type SnapshotInfo struct {
 
 func (x *SnapshotInfo) Reset() {
 	*x = SnapshotInfo{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[14]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1475,7 +1548,7 @@ func (x *SnapshotInfo) String() string {
 func (*SnapshotInfo) ProtoMessage() {}
 
 func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[14]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1488,7 +1561,7 @@ func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotInfo.ProtoReflect.Descriptor instead.
 func (*SnapshotInfo) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{14}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SnapshotInfo) GetNumber() uint64 {
@@ -1548,7 +1621,7 @@ type BackupReport struct {
 
 func (x *BackupReport) Reset() {
 	*x = BackupReport{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[15]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1560,7 +1633,7 @@ func (x *BackupReport) String() string {
 func (*BackupReport) ProtoMessage() {}
 
 func (x *BackupReport) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[15]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1573,7 +1646,7 @@ func (x *BackupReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupReport.ProtoReflect.Descriptor instead.
 func (*BackupReport) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{15}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *BackupReport) GetNewest() *SnapshotInfo {
@@ -1614,7 +1687,7 @@ type BackupProblem struct {
 
 func (x *BackupProblem) Reset() {
 	*x = BackupProblem{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[16]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1626,7 +1699,7 @@ func (x *BackupProblem) String() string {
 func (*BackupProblem) ProtoMessage() {}
 
 func (x *BackupProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[16]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1639,7 +1712,7 @@ func (x *BackupProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupProblem.ProtoReflect.Descriptor instead.
 func (*BackupProblem) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{16}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *BackupProblem) GetKind() BackupProblemKind {
@@ -1689,7 +1762,7 @@ type OldVersion struct {
 
 func (x *OldVersion) Reset() {
 	*x = OldVersion{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[17]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1701,7 +1774,7 @@ func (x *OldVersion) String() string {
 func (*OldVersion) ProtoMessage() {}
 
 func (x *OldVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[17]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1714,7 +1787,7 @@ func (x *OldVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OldVersion.ProtoReflect.Descriptor instead.
 func (*OldVersion) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{17}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *OldVersion) GetPath() string {
@@ -1777,7 +1850,7 @@ type RestoreFiles struct {
 
 func (x *RestoreFiles) Reset() {
 	*x = RestoreFiles{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[18]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1789,7 +1862,7 @@ func (x *RestoreFiles) String() string {
 func (*RestoreFiles) ProtoMessage() {}
 
 func (x *RestoreFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[18]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1802,7 +1875,7 @@ func (x *RestoreFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreFiles.ProtoReflect.Descriptor instead.
 func (*RestoreFiles) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{18}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RestoreFiles) GetRestoreId() string {
@@ -1884,7 +1957,7 @@ type RestoreReport struct {
 
 func (x *RestoreReport) Reset() {
 	*x = RestoreReport{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[19]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1896,7 +1969,7 @@ func (x *RestoreReport) String() string {
 func (*RestoreReport) ProtoMessage() {}
 
 func (x *RestoreReport) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[19]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1909,7 +1982,7 @@ func (x *RestoreReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreReport.ProtoReflect.Descriptor instead.
 func (*RestoreReport) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{19}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RestoreReport) GetAdded() uint64 {
@@ -1978,7 +2051,7 @@ type RestoreChange struct {
 
 func (x *RestoreChange) Reset() {
 	*x = RestoreChange{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[20]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1990,7 +2063,7 @@ func (x *RestoreChange) String() string {
 func (*RestoreChange) ProtoMessage() {}
 
 func (x *RestoreChange) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[20]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2003,7 +2076,7 @@ func (x *RestoreChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreChange.ProtoReflect.Descriptor instead.
 func (*RestoreChange) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{20}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RestoreChange) GetPath() string {
@@ -2049,7 +2122,7 @@ type MigrateRoot struct {
 
 func (x *MigrateRoot) Reset() {
 	*x = MigrateRoot{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[21]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2061,7 +2134,7 @@ func (x *MigrateRoot) String() string {
 func (*MigrateRoot) ProtoMessage() {}
 
 func (x *MigrateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[21]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2074,7 +2147,7 @@ func (x *MigrateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrateRoot.ProtoReflect.Descriptor instead.
 func (*MigrateRoot) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{21}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *MigrateRoot) GetFacts() []byte {
@@ -2149,14 +2222,14 @@ const file_archive_control_v1_backup_proto_rawDesc = "" +
 	"\fBackupOrigin\x12\x19\n" +
 	"\broute_id\x18\x01 \x01(\tR\arouteId\x12\x17\n" +
 	"\acall_id\x18\x02 \x01(\tR\x06callId\x12!\n" +
-	"\fstate_sha256\x18\x03 \x01(\tR\vstateSha256J\x06\b\x84\a\x10\xe8\a\"\xd7\x01\n" +
+	"\fstate_sha256\x18\x03 \x01(\tR\vstateSha256J\x06\b\x84\a\x10\xe8\a\"\xf6\x01\n" +
 	"\n" +
 	"ScanSource\x12\x19\n" +
 	"\broute_id\x18\x01 \x01(\tR\arouteId\x12\x1b\n" +
 	"\tbackup_id\x18\x02 \x01(\tR\bbackupId\x12(\n" +
 	"\x10other_backup_ids\x18\x03 \x03(\tR\x0eotherBackupIds\x125\n" +
-	"\x05scope\x18\x04 \x01(\v2\x1f.archive_control.v1.BackupScopeR\x05scope\x12\x14\n" +
-	"\x05scrub\x18\x05 \x01(\bR\x05scrub\x12\x12\n" +
+	"\x05scope\x18\x04 \x01(\v2\x1f.archive_control.v1.BackupScopeR\x05scope\x123\n" +
+	"\x05scrub\x18\x05 \x01(\v2\x1d.archive_control.v1.ScrubPartR\x05scrub\x12\x12\n" +
 	"\x04busy\x18\x06 \x03(\tR\x04busyJ\x06\b\x84\a\x10\xe8\a\"n\n" +
 	"\vOfferBackup\x12\x19\n" +
 	"\broute_id\x18\x01 \x01(\tR\arouteId\x12<\n" +
@@ -2178,10 +2251,15 @@ const file_archive_control_v1_backup_proto_rawDesc = "" +
 	"\fchange_limit\x18\x02 \x01(\rR\vchangeLimitJ\x06\b\x84\a\x10\xe8\a\"\x97\x01\n" +
 	"\x0fExpireSnapshots\x12>\n" +
 	"\rkeep_versions\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\fkeepVersions\x12<\n" +
-	"\fkeep_deleted\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\vkeepDeletedJ\x06\b\x84\a\x10\xe8\a\"i\n" +
+	"\fkeep_deleted\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\vkeepDeletedJ\x06\b\x84\a\x10\xe8\a\"a\n" +
+	"\tScrubPart\x12\x12\n" +
+	"\x04from\x18\x01 \x01(\rR\x04from\x12\x0e\n" +
+	"\x02to\x18\x02 \x01(\rR\x02to\x12(\n" +
+	"\x10bytes_per_second\x18\x03 \x01(\x04R\x0ebytesPerSecondJ\x06\b\x84\a\x10\xe8\a\"\x9c\x01\n" +
 	"\vScrubBackup\x12\x16\n" +
 	"\x06repair\x18\x01 \x01(\bR\x06repair\x12:\n" +
-	"\aorigins\x18\x02 \x03(\v2 .archive_control.v1.BackupOriginR\aoriginsJ\x06\b\x84\a\x10\xe8\a\"\xa9\x01\n" +
+	"\aorigins\x18\x02 \x03(\v2 .archive_control.v1.BackupOriginR\aorigins\x121\n" +
+	"\x04part\x18\x03 \x01(\v2\x1d.archive_control.v1.ScrubPartR\x04partJ\x06\b\x84\a\x10\xe8\a\"\xa9\x01\n" +
 	"\vBackupQuery\x125\n" +
 	"\x05topic\x18\x01 \x01(\x0e2\x1f.archive_control.v1.BackupTopicR\x05topic\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12/\n" +
@@ -2285,7 +2363,7 @@ func file_archive_control_v1_backup_proto_rawDescGZIP() []byte {
 }
 
 var file_archive_control_v1_backup_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_archive_control_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_archive_control_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_archive_control_v1_backup_proto_goTypes = []any{
 	(BackupTopic)(0),              // 0: archive_control.v1.BackupTopic
 	(BackupProblemKind)(0),        // 1: archive_control.v1.BackupProblemKind
@@ -2301,20 +2379,21 @@ var file_archive_control_v1_backup_proto_goTypes = []any{
 	(*EvictedFiles)(nil),          // 11: archive_control.v1.EvictedFiles
 	(*ApproveSnapshot)(nil),       // 12: archive_control.v1.ApproveSnapshot
 	(*ExpireSnapshots)(nil),       // 13: archive_control.v1.ExpireSnapshots
-	(*ScrubBackup)(nil),           // 14: archive_control.v1.ScrubBackup
-	(*BackupQuery)(nil),           // 15: archive_control.v1.BackupQuery
-	(*StoredBackup)(nil),          // 16: archive_control.v1.StoredBackup
-	(*SnapshotInfo)(nil),          // 17: archive_control.v1.SnapshotInfo
-	(*BackupReport)(nil),          // 18: archive_control.v1.BackupReport
-	(*BackupProblem)(nil),         // 19: archive_control.v1.BackupProblem
-	(*OldVersion)(nil),            // 20: archive_control.v1.OldVersion
-	(*RestoreFiles)(nil),          // 21: archive_control.v1.RestoreFiles
-	(*RestoreReport)(nil),         // 22: archive_control.v1.RestoreReport
-	(*RestoreChange)(nil),         // 23: archive_control.v1.RestoreChange
-	(*MigrateRoot)(nil),           // 24: archive_control.v1.MigrateRoot
-	(*ErrorDetail)(nil),           // 25: archive_control.v1.ErrorDetail
-	(*durationpb.Duration)(nil),   // 26: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 27: google.protobuf.Timestamp
+	(*ScrubPart)(nil),             // 14: archive_control.v1.ScrubPart
+	(*ScrubBackup)(nil),           // 15: archive_control.v1.ScrubBackup
+	(*BackupQuery)(nil),           // 16: archive_control.v1.BackupQuery
+	(*StoredBackup)(nil),          // 17: archive_control.v1.StoredBackup
+	(*SnapshotInfo)(nil),          // 18: archive_control.v1.SnapshotInfo
+	(*BackupReport)(nil),          // 19: archive_control.v1.BackupReport
+	(*BackupProblem)(nil),         // 20: archive_control.v1.BackupProblem
+	(*OldVersion)(nil),            // 21: archive_control.v1.OldVersion
+	(*RestoreFiles)(nil),          // 22: archive_control.v1.RestoreFiles
+	(*RestoreReport)(nil),         // 23: archive_control.v1.RestoreReport
+	(*RestoreChange)(nil),         // 24: archive_control.v1.RestoreChange
+	(*MigrateRoot)(nil),           // 25: archive_control.v1.MigrateRoot
+	(*ErrorDetail)(nil),           // 26: archive_control.v1.ErrorDetail
+	(*durationpb.Duration)(nil),   // 27: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 28: google.protobuf.Timestamp
 }
 var file_archive_control_v1_backup_proto_depIdxs = []int32{
 	8,  // 0: archive_control.v1.BackupRequest.scan:type_name -> archive_control.v1.ScanSource
@@ -2322,44 +2401,46 @@ var file_archive_control_v1_backup_proto_depIdxs = []int32{
 	10, // 2: archive_control.v1.BackupRequest.take:type_name -> archive_control.v1.TakeSnapshot
 	12, // 3: archive_control.v1.BackupRequest.approve:type_name -> archive_control.v1.ApproveSnapshot
 	13, // 4: archive_control.v1.BackupRequest.expire:type_name -> archive_control.v1.ExpireSnapshots
-	14, // 5: archive_control.v1.BackupRequest.scrub:type_name -> archive_control.v1.ScrubBackup
-	15, // 6: archive_control.v1.BackupRequest.query:type_name -> archive_control.v1.BackupQuery
-	21, // 7: archive_control.v1.BackupRequest.restore:type_name -> archive_control.v1.RestoreFiles
-	24, // 8: archive_control.v1.BackupRequest.migrate:type_name -> archive_control.v1.MigrateRoot
-	25, // 9: archive_control.v1.BackupResponse.error:type_name -> archive_control.v1.ErrorDetail
-	18, // 10: archive_control.v1.BackupResponse.report:type_name -> archive_control.v1.BackupReport
-	16, // 11: archive_control.v1.BackupResponse.backups:type_name -> archive_control.v1.StoredBackup
-	17, // 12: archive_control.v1.BackupResponse.snapshots:type_name -> archive_control.v1.SnapshotInfo
-	20, // 13: archive_control.v1.BackupResponse.versions:type_name -> archive_control.v1.OldVersion
-	22, // 14: archive_control.v1.BackupResponse.restore:type_name -> archive_control.v1.RestoreReport
+	15, // 5: archive_control.v1.BackupRequest.scrub:type_name -> archive_control.v1.ScrubBackup
+	16, // 6: archive_control.v1.BackupRequest.query:type_name -> archive_control.v1.BackupQuery
+	22, // 7: archive_control.v1.BackupRequest.restore:type_name -> archive_control.v1.RestoreFiles
+	25, // 8: archive_control.v1.BackupRequest.migrate:type_name -> archive_control.v1.MigrateRoot
+	26, // 9: archive_control.v1.BackupResponse.error:type_name -> archive_control.v1.ErrorDetail
+	19, // 10: archive_control.v1.BackupResponse.report:type_name -> archive_control.v1.BackupReport
+	17, // 11: archive_control.v1.BackupResponse.backups:type_name -> archive_control.v1.StoredBackup
+	18, // 12: archive_control.v1.BackupResponse.snapshots:type_name -> archive_control.v1.SnapshotInfo
+	21, // 13: archive_control.v1.BackupResponse.versions:type_name -> archive_control.v1.OldVersion
+	23, // 14: archive_control.v1.BackupResponse.restore:type_name -> archive_control.v1.RestoreReport
 	5,  // 15: archive_control.v1.ScanSource.scope:type_name -> archive_control.v1.BackupScope
-	17, // 16: archive_control.v1.OfferBackup.snapshot:type_name -> archive_control.v1.SnapshotInfo
-	7,  // 17: archive_control.v1.TakeSnapshot.origin:type_name -> archive_control.v1.BackupOrigin
-	6,  // 18: archive_control.v1.TakeSnapshot.source:type_name -> archive_control.v1.BackupSource
-	5,  // 19: archive_control.v1.TakeSnapshot.scope:type_name -> archive_control.v1.BackupScope
-	11, // 20: archive_control.v1.TakeSnapshot.evicted:type_name -> archive_control.v1.EvictedFiles
-	26, // 21: archive_control.v1.ExpireSnapshots.keep_versions:type_name -> google.protobuf.Duration
-	26, // 22: archive_control.v1.ExpireSnapshots.keep_deleted:type_name -> google.protobuf.Duration
-	7,  // 23: archive_control.v1.ScrubBackup.origins:type_name -> archive_control.v1.BackupOrigin
-	0,  // 24: archive_control.v1.BackupQuery.topic:type_name -> archive_control.v1.BackupTopic
-	27, // 25: archive_control.v1.BackupQuery.as_of:type_name -> google.protobuf.Timestamp
-	6,  // 26: archive_control.v1.StoredBackup.source:type_name -> archive_control.v1.BackupSource
-	27, // 27: archive_control.v1.SnapshotInfo.taken_at:type_name -> google.protobuf.Timestamp
-	17, // 28: archive_control.v1.BackupReport.newest:type_name -> archive_control.v1.SnapshotInfo
-	19, // 29: archive_control.v1.BackupReport.problems:type_name -> archive_control.v1.BackupProblem
-	1,  // 30: archive_control.v1.BackupProblem.kind:type_name -> archive_control.v1.BackupProblemKind
-	27, // 31: archive_control.v1.OldVersion.mtime:type_name -> google.protobuf.Timestamp
-	27, // 32: archive_control.v1.OldVersion.retired_at:type_name -> google.protobuf.Timestamp
-	2,  // 33: archive_control.v1.RestoreFiles.step:type_name -> archive_control.v1.RestoreStep
-	7,  // 34: archive_control.v1.RestoreFiles.origin:type_name -> archive_control.v1.BackupOrigin
-	5,  // 35: archive_control.v1.RestoreFiles.scope:type_name -> archive_control.v1.BackupScope
-	23, // 36: archive_control.v1.RestoreReport.changes:type_name -> archive_control.v1.RestoreChange
-	19, // 37: archive_control.v1.RestoreReport.problems:type_name -> archive_control.v1.BackupProblem
-	38, // [38:38] is the sub-list for method output_type
-	38, // [38:38] is the sub-list for method input_type
-	38, // [38:38] is the sub-list for extension type_name
-	38, // [38:38] is the sub-list for extension extendee
-	0,  // [0:38] is the sub-list for field type_name
+	14, // 16: archive_control.v1.ScanSource.scrub:type_name -> archive_control.v1.ScrubPart
+	18, // 17: archive_control.v1.OfferBackup.snapshot:type_name -> archive_control.v1.SnapshotInfo
+	7,  // 18: archive_control.v1.TakeSnapshot.origin:type_name -> archive_control.v1.BackupOrigin
+	6,  // 19: archive_control.v1.TakeSnapshot.source:type_name -> archive_control.v1.BackupSource
+	5,  // 20: archive_control.v1.TakeSnapshot.scope:type_name -> archive_control.v1.BackupScope
+	11, // 21: archive_control.v1.TakeSnapshot.evicted:type_name -> archive_control.v1.EvictedFiles
+	27, // 22: archive_control.v1.ExpireSnapshots.keep_versions:type_name -> google.protobuf.Duration
+	27, // 23: archive_control.v1.ExpireSnapshots.keep_deleted:type_name -> google.protobuf.Duration
+	7,  // 24: archive_control.v1.ScrubBackup.origins:type_name -> archive_control.v1.BackupOrigin
+	14, // 25: archive_control.v1.ScrubBackup.part:type_name -> archive_control.v1.ScrubPart
+	0,  // 26: archive_control.v1.BackupQuery.topic:type_name -> archive_control.v1.BackupTopic
+	28, // 27: archive_control.v1.BackupQuery.as_of:type_name -> google.protobuf.Timestamp
+	6,  // 28: archive_control.v1.StoredBackup.source:type_name -> archive_control.v1.BackupSource
+	28, // 29: archive_control.v1.SnapshotInfo.taken_at:type_name -> google.protobuf.Timestamp
+	18, // 30: archive_control.v1.BackupReport.newest:type_name -> archive_control.v1.SnapshotInfo
+	20, // 31: archive_control.v1.BackupReport.problems:type_name -> archive_control.v1.BackupProblem
+	1,  // 32: archive_control.v1.BackupProblem.kind:type_name -> archive_control.v1.BackupProblemKind
+	28, // 33: archive_control.v1.OldVersion.mtime:type_name -> google.protobuf.Timestamp
+	28, // 34: archive_control.v1.OldVersion.retired_at:type_name -> google.protobuf.Timestamp
+	2,  // 35: archive_control.v1.RestoreFiles.step:type_name -> archive_control.v1.RestoreStep
+	7,  // 36: archive_control.v1.RestoreFiles.origin:type_name -> archive_control.v1.BackupOrigin
+	5,  // 37: archive_control.v1.RestoreFiles.scope:type_name -> archive_control.v1.BackupScope
+	24, // 38: archive_control.v1.RestoreReport.changes:type_name -> archive_control.v1.RestoreChange
+	20, // 39: archive_control.v1.RestoreReport.problems:type_name -> archive_control.v1.BackupProblem
+	40, // [40:40] is the sub-list for method output_type
+	40, // [40:40] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_backup_proto_init() }
@@ -2385,7 +2466,7 @@ func file_archive_control_v1_backup_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_archive_control_v1_backup_proto_rawDesc), len(file_archive_control_v1_backup_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   22,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -239,7 +240,7 @@ func TestRotAtTheSourceKeepsBothVersions(t *testing.T) {
 	r.runSafely()
 	rot(t, r.source.root, "dir/photo", "evil", r.source.state, sourceStamps)
 	r.rest()
-	wantClean(t, r.take(r.scan(ScanOptions{Scrub: true})))
+	wantClean(t, r.take(r.scan(ScanOptions{Scrub: &Part{}})))
 	r.write("other", "work goes on")
 	s := r.runSafely()
 	r.expire(keepNothing)
@@ -268,18 +269,49 @@ func TestAScrubRepairsFromTheSourceAndAnotherDisk(t *testing.T) {
 	}
 	put(t, r.dst, r.reader().forest(t.Context()).pagePath(second.Tree), "garbage")
 
-	found := testkit.Must(r.reader().Verify(t.Context(), r.records()))
+	found := testkit.Must(r.reader().Verify(t.Context(), Part{}, r.records()))
 	wantProblems(t, found.Files, "damaged ", "damaged current", "damaged edited", "damaged lost")
 	wantEqual(t, "damaged records", found.Records, 1, 2, 3)
 	failed := testkit.Must(Extract(t.Context(), r.reader(), RestoreOptions{Tree: first.Tree, Attrs: first.Attrs}, beneathtest.Open(t, t.TempDir())))
 	wantProblems(t, failed, "damaged current", "damaged edited", "damaged lost")
 
-	left := testkit.Must(r.backup.Scrub(t.Context(), r.scan(ScanOptions{}), other.reader()))
+	left := testkit.Must(r.backup.Scrub(t.Context(), Part{}, r.scan(ScanOptions{}), other.reader()))
 	wantProblems(t, left.Files, "damaged lost")
 	wantEqual(t, "damaged records", left.Records, first.Number)
 	wantSame(t, "the plain copy", r.src, r.dst)
 	wantFiles(t, r.extract(second), "current", "good", "edited", "old", "lost", "replaced")
 	wantEqual(t, "set aside", texts(t, filepath.Join(r.dst, plain.setAsideDir)), "bad", "evil", "only rot!")
+}
+
+func TestThePartsOfAScrubReadEachContentOnce(t *testing.T) {
+	r := newRig(t)
+	for i := range 20 {
+		r.write(fmt.Sprint("dir/", i), fmt.Sprintf("%01000d", i))
+	}
+	r.rest()
+	s := r.runSafely()
+	rot(t, r.backup.Root, "dir/7", fmt.Sprintf("%01000d", -7), r.backup.Root, plain.stampsFile)
+	var atSource, atDestination int
+	count := func(bytes *int) func(context.Context, int) error {
+		return func(_ context.Context, n int) error {
+			*bytes += n / 1000 * 1000 // without the small pages
+			return nil
+		}
+	}
+	var damaged []Problem
+	for _, part := range []Part{{To: 20000}, {From: 20000, To: 40000}, {From: 40000}} {
+		part.Wait = count(&atDestination)
+		damaged = append(damaged, testkit.Must(r.reader().Verify(t.Context(), part, r.records())).Files...)
+		before := atSource
+		part.Wait = count(&atSource)
+		if r.scan(ScanOptions{Scrub: &part}).Tree != s.Tree || atSource == before {
+			t.Errorf("from %d, the scan has another tree, or has read nothing", part.From)
+		}
+	}
+	wantProblems(t, damaged, "damaged dir/7")
+	if atSource != 20000 || atDestination < 20000 || atDestination > 23000 {
+		t.Errorf("they have read %d bytes at the source, and %d at the destination", atSource, atDestination)
+	}
 }
 
 func TestAReaderWritesNothingAndNeedsNoCache(t *testing.T) {
@@ -295,7 +327,7 @@ func TestAReaderWritesNothingAndNeedsNoCache(t *testing.T) {
 		return nil
 	})
 	wantSame(t, "the first snapshot", before, r.extract(first))
-	wantProblems(t, testkit.Must(r.reader().Verify(t.Context(), r.records())).Files)
+	wantProblems(t, testkit.Must(r.reader().Verify(t.Context(), Part{}, r.records())).Files)
 }
 
 func TestAReaderFindsWhatARunMovesMeanwhile(t *testing.T) {
@@ -356,7 +388,7 @@ func TestTheVersionBeforeRotStaysPinned(t *testing.T) {
 			r.runSafely()
 			rot(t, r.source.root, "photo", "evil", r.source.state, sourceStamps)
 			r.rest()
-			if wantClean(t, r.take(r.scan(ScanOptions{Scrub: true}))).Corrupt == (Hash{}) {
+			if wantClean(t, r.take(r.scan(ScanOptions{Scrub: &Part{}}))).Corrupt == (Hash{}) {
 				t.Fatal("no rot was found")
 			}
 			testkit.NoError(t, then(r))

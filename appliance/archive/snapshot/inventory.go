@@ -176,7 +176,7 @@ func (w *workdir) hashFromDisk(reading *beneath.ReadBack, path string) (Hash, *b
 		return Hash{}, nil, err
 	}
 	defer f.Close()
-	h, err := hashFile(w.ctx, f, f.Opened.Size)
+	h, err := hashFile(w.ctx, f, f.Opened.Size, w.wait)
 	return h, &f.Opened, err
 }
 

@@ -87,7 +87,7 @@ func (m *model) wantRestorable(what string, last int) {
 			m.t.Fatalf("%s: snapshot %d is no state of the source", what, s.Number)
 		}
 	}
-	damage := testkit.Must(reader.Verify(m.t.Context(), testkit.Must(reader.Records())))
+	damage := testkit.Must(reader.Verify(m.t.Context(), Part{}, testkit.Must(reader.Records())))
 	if len(damage.Files)+len(damage.Corrupt) > 0 {
 		m.t.Fatalf("%s: %+v", what, damage)
 	}

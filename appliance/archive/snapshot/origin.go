@@ -47,11 +47,13 @@ const bufferBytes = 256 << 10 // small enough to stay in the processor's cache b
 var buffers = sync.Pool{New: func() any { return new(beneath.UncachedBuffer(bufferBytes)) }}
 
 // hashFile hashes the first size bytes of a file. It fails with ErrChanged if there are fewer.
-func hashFile(ctx context.Context, f io.ReaderAt, size int64) (h Hash, err error) {
+func hashFile(ctx context.Context, f io.ReaderAt, size int64, wait func(context.Context, int) error) (h Hash, err error) {
 	sum := sha256.New()
 	err = readRange(ctx, f, 0, size, func(data []byte, _ int64) error {
-		sum.Write(data)
-		return nil
+		if sum.Write(data); wait == nil {
+			return nil
+		}
+		return wait(ctx, len(data))
 	})
 	sum.Sum(h[:0])
 	return h, err
@@ -98,7 +100,7 @@ func (c *fileContent) CopyTo(w io.WriterAt) error {
 		return c.err
 	}
 	if c.wanted.Verify {
-		if h, err := hashFile(c.ctx, c.file, c.wanted.Size); err != nil {
+		if h, err := hashFile(c.ctx, c.file, c.wanted.Size, nil); err != nil {
 			return err
 		} else if h != c.wanted.Hash {
 			return ErrChanged

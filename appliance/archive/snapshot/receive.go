@@ -169,7 +169,7 @@ func (w *workdir) accept(reading *beneath.ReadBack, files []arrival, failed prob
 		open = append(open, f)
 	}
 	for i, file := range files {
-		h, err := hashFile(w.ctx, open[i], open[i].Opened.Size)
+		h, err := hashFile(w.ctx, open[i], open[i].Opened.Size, nil)
 		if err == nil && h != file.Hash {
 			err = errors.Join(failed.note(file.Path, ErrChanged), w.unlink(file.at))
 		} else if err == nil {

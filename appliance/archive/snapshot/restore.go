@@ -59,7 +59,7 @@ type Restore struct {
 
 // PlanRestore compares the directory with a tree of the origin. It reads the files, since one that has rotted looks unchanged.
 func (s *Source) PlanRestore(ctx context.Context, from Origin, o RestoreOptions) (*Restore, error) {
-	sc := newScanner(ctx, s.root, stamp.Load[Hash](s.state, sourceStamps), ScanOptions{Scrub: true})
+	sc := newScanner(ctx, s.root, stamp.Load[Hash](s.state, sourceStamps), ScanOptions{Scrub: &Part{}})
 	sc.skipDev, sc.skipIno = s.state.Identity()
 	return planRestore(sc, from, o)
 }

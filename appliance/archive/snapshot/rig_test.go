@@ -327,7 +327,7 @@ var keepOnlyDeleted = Retention{Versions: time.Nanosecond}
 
 func (r *rig) wantUndamaged() {
 	r.t.Helper()
-	wantProblems(r.t, testkit.Must(r.reader().Verify(r.t.Context(), r.records())).Files)
+	wantProblems(r.t, testkit.Must(r.reader().Verify(r.t.Context(), Part{}, r.records())).Files)
 }
 
 func (r *rig) wantVersion(path, text string) {

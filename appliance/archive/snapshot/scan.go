@@ -240,11 +240,14 @@ func (s *scanner) file(dir *listing, path string, st beneath.Stat, e *Entry) (co
 			return Hash{}, err
 		}
 	}
-	if isKnown && !s.Scrub {
+	var scrub Part
+	if isKnown && (s.Scrub == nil || !s.Scrub.has(known.Hash)) {
 		e.Hash = known.Hash
 		return found.Hash, nil
+	} else if isKnown {
+		scrub = *s.Scrub
 	}
-	r, err := s.read(dir, path, st)
+	r, err := s.read(dir, path, st, scrub)
 	if e.Hash = r.hash; r.changed || r.inUse {
 		return Hash{}, s.captureWhileWritten(dir, path, st, e, r, err)
 	}
@@ -269,14 +272,14 @@ type reading struct {
 	settled bool // before it was read
 }
 
-func (s *scanner) read(dir *listing, path string, st beneath.Stat) (r reading, err error) {
+func (s *scanner) read(dir *listing, path string, st beneath.Stat, scrub Part) (r reading, err error) {
 	r.settled = isSettled(st)
 	f, err := s.open(dir, path)
 	if err != nil {
 		return r, err
 	}
 	defer f.Close()
-	if r.hash, err = hashFile(s.ctx, f, st.Size); err != nil {
+	if r.hash, err = hashFile(s.ctx, f, st.Size, scrub.Wait); err != nil {
 		r.changed = errors.Is(err, ErrChanged)
 		return r, err
 	}

@@ -42,8 +42,8 @@ func (s *Source) Capture(problems []Problem) (isNew bool) {
 type ScanOptions struct {
 	// Ignore reports a path that is left out, with all below it; nil: none is.
 	Ignore func(path string, isDir bool) bool
-	// Scrub reads every file, to find other bytes under an unchanged ctime.
-	Scrub bool
+	// Scrub is read although it is known, to find other bytes under an unchanged ctime; it may be nil.
+	Scrub *Part
 }
 
 // State is what a scan has found.

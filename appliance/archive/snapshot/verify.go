@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"slices"
 	"strings"
@@ -20,10 +21,23 @@ type Damage struct {
 	Corrupt []string
 }
 
+// Part is the contents that a scrub reads now, by the first two bytes of their hashes. Its zero value is all of them, at full speed.
+type Part struct {
+	From, To uint16 // a To of 0 is the end
+	// Wait is called for each n bytes that are read.
+	Wait func(ctx context.Context, n int) error
+}
+
+func (p Part) has(h Hash) bool {
+	at := binary.BigEndian.Uint16(h[:])
+	return at >= p.From && (at < p.To || p.To == 0)
+}
+
 // verification reads each content once, however many records name it.
 type verification struct {
 	*workdir
 	forest  *forest
+	part    Part
 	corrupt func(path string) error // nil: corrupt files are only listed
 
 	soundPages map[Hash]bool
@@ -33,7 +47,7 @@ type verification struct {
 }
 
 func (v *verification) run(records []*Snapshot) (*Damage, error) {
-	v.soundPages, v.lost = map[Hash]bool{{}: true}, problems{}
+	v.soundPages, v.lost, v.wait = map[Hash]bool{{}: true}, problems{}, v.part.Wait
 	if err := v.search(searchedAll); err != nil {
 		return nil, err
 	}
@@ -60,15 +74,19 @@ func (v *verification) page(dir string, h Hash) (sound bool, err error) {
 		return sound, nil
 	}
 	defer func() { v.soundPages[h] = sound }()
-	if onDisk, err := v.reread(v.forest.pagePath(h)); err != nil {
-		return false, err
-	} else if onDisk != h {
-		v.lost.add(Problem{Path: dir, Cause: Damaged, Detail: "its tree " + h.String() + " is lost"})
-		delete(v.forest.cached, h)
-		return false, nil
+	if v.part.has(h) {
+		if onDisk, err := v.reread(v.forest.pagePath(h)); err != nil {
+			return false, err
+		} else if onDisk != h {
+			v.lost.add(Problem{Path: dir, Cause: Damaged, Detail: "its tree " + h.String() + " is lost"})
+			delete(v.forest.cached, h)
+			return false, nil
+		}
 	}
 	page, err := v.forest.page(h)
-	if err != nil {
+	if errors.Is(err, ErrDamaged) && !v.part.has(h) { // its own part reports it
+		return true, nil
+	} else if err != nil {
 		return false, err
 	}
 	listed, err := listedPages(page)
@@ -84,7 +102,7 @@ func (v *verification) page(dir string, h Hash) (sound bool, err error) {
 		return sound, err
 	}
 	err = v.forest.compare(dir, Hash{}, h, func(path string, _, e *Entry) error {
-		if e.hasContent() {
+		if e.hasContent() && v.part.has(e.Hash) {
 			return note(v.content(path, e))
 		}
 		return note(v.page(path, e.tree()))
@@ -130,13 +148,13 @@ func (v *verification) read(path string, want Hash, sound *bool) error {
 }
 
 // Verify reads the trees and contents of some records from the disk.
-func (r *Reader) Verify(ctx context.Context, records []*Snapshot) (*Damage, error) {
+func (r *Reader) Verify(ctx context.Context, part Part, records []*Snapshot) (*Damage, error) {
 	r.Close()
-	damage, err := (&verification{workdir: r.workdir(ctx), forest: r.forest(ctx)}).run(records)
+	damage, err := (&verification{workdir: r.workdir(ctx), forest: r.forest(ctx), part: part}).run(records)
 	if err == nil && len(damage.Files) > 0 { // a run may have moved contents meanwhile
 		r.Close()
 		damaged := slices.DeleteFunc(slices.Clone(records), func(s *Snapshot) bool { return !slices.Contains(damage.Records, s.Number) })
-		again, err := (&verification{workdir: r.workdir(ctx), forest: r.forest(ctx)}).run(damaged)
+		again, err := (&verification{workdir: r.workdir(ctx), forest: r.forest(ctx), part: part}).run(damaged)
 		if err != nil {
 			return nil, err
 		}
@@ -145,9 +163,9 @@ func (r *Reader) Verify(ctx context.Context, records []*Snapshot) (*Damage, erro
 	return damage, err
 }
 
-// Scrub verifies the whole backup, and sets corrupt files aside. It then fetches what is lost from some origins, such as a scan of
+// Scrub verifies a part of the backup, and sets corrupt files aside. It then fetches what is lost from some origins, such as a scan of
 // the source or other destinations, and repairs the plain copy. It returns the corrupt files, and the damage that is left.
-func (b *Backup) Scrub(ctx context.Context, origins ...Origin) (*Damage, error) {
+func (b *Backup) Scrub(ctx context.Context, part Part, origins ...Origin) (*Damage, error) {
 	s, err := b.begin(ctx)
 	if err != nil {
 		return nil, err
@@ -163,7 +181,7 @@ func (b *Backup) Scrub(ctx context.Context, origins ...Origin) (*Damage, error) 
 	if err := s.resetInventory(); err != nil {
 		return nil, err
 	}
-	damage, err := (&verification{workdir: s.workdir, forest: s.forest, corrupt: s.setAsideCorrupt}).run(records)
+	damage, err := (&verification{workdir: s.workdir, forest: s.forest, part: part, corrupt: s.setAsideCorrupt}).run(records)
 	if err != nil {
 		return nil, err
 	}
@@ -172,7 +190,7 @@ func (b *Backup) Scrub(ctx context.Context, origins ...Origin) (*Damage, error) 
 		return nil, err
 	}
 	if len(damaged) > 0 {
-		left, err := (&verification{workdir: s.workdir, forest: s.forest}).run(damaged)
+		left, err := (&verification{workdir: s.workdir, forest: s.forest, part: part}).run(damaged)
 		if err != nil {
 			return nil, err
 		}

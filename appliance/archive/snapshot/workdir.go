@@ -32,6 +32,7 @@ type workdir struct {
 	open     [4]openDir // the one used last comes first
 	dirty    map[string]bool
 	readBack *beneath.ReadBack
+	wait     func(context.Context, int) error // of a scrub
 }
 
 type openDir struct {

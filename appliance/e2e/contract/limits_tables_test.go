@@ -87,7 +87,6 @@ var companions = fieldTable{
 	{"/policies", "to", `{"to":[{"daemon":"{target}"}]}`},
 	{"/routes", "ssh", `{"kind":"rsync_ssh","ssh":{"host":"127.0.0.1","user":"u",` +
 		`"host_key":"ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8g"}}`},
-	{"/archive/restores", "folders", `{"path":null,"to":"{target}","folders":[{"from":"{source}","resource_id":"x"}]}`},
 	{"/held/", "ids", `{"all":false}`},
 }
 

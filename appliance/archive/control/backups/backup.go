@@ -102,6 +102,9 @@ type Progress struct {
 	// VerifiedAt is when all of the destination was last read, and SourceVerifiedAt all of the source.
 	VerifiedAt       time.Time `json:"verified_at,omitzero"`
 	SourceVerifiedAt time.Time `json:"source_verified_at,omitzero"`
+	// Scrub and SourceScrub are how far the next such readings are.
+	Scrub       Pass `json:"scrub,omitzero"`
+	SourceScrub Pass `json:"source_scrub,omitzero"`
 	// Consulted are the other backups that the last repair could fetch from.
 	Consulted   []int64 `json:"consulted,omitempty"`
 	ScrubWanted bool    `json:"scrub_wanted,omitempty"`
@@ -113,11 +116,19 @@ type Reading struct {
 	At    time.Time `json:"at"`
 }
 
+// Pass is a scrub that has read some of its parts.
+type Pass struct {
+	Began time.Time `json:"began"`
+	Next  uint32    `json:"next"` // the From of the next part
+	Lost  Problem   `json:"lost,omitzero"`
+}
+
 // Failure is that of the last runs.
 type Failure struct {
 	Count     int    `json:"count"`
 	Message   string `json:"message"`
 	Transient bool   `json:"transient,omitempty"`
+	IsClosed  bool   `json:"is_closed,omitempty"` // its route was, at that hour
 }
 
 // Snapshot is one without its files.

@@ -87,7 +87,7 @@ func (s *Service) Scrub(tx *store.Tx, chosen func(*Backup) bool) (n int, err err
 			return nil
 		}
 		n++
-		return change(tx, b, func(p *Progress) { p.ScrubWanted = true })
+		return change(tx, b, func(p *Progress) { p.ScrubWanted, p.Scrub = true, Pass{} })
 	})
 	return n, err
 }

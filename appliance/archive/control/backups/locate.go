@@ -241,17 +241,22 @@ func (c *catalog) explain(typed string, atThatTime *pb.ErrorDetail, unasked []st
 	case len(unasked) > 0:
 		return fault.New(fault.Unavailable, "no backup that can be reached has %q: %s", name, strings.Join(unasked, "; "))
 	case isBackedUp:
-		return fault.New(fault.NotFound, "no snapshot has %q; it may be new, misspelled or ignored", name)
+		return fault.New(fault.NotFound, "no snapshot has %q; it may be new, misspelled or ignored", name).At("path")
 	}
 	var directories []string
 	for _, h := range slices.Concat(c.stored, c.absent) {
 		directories = append(directories, h.fullPath(""))
 	}
 	slices.Sort(directories)
-	if directories = slices.Compact(directories); len(directories) == 0 {
-		return fault.New(fault.NotFound, "no backup has %q, and no connected daemon holds any", name)
-	} else if len(directories) > directoriesShown {
+	if directories = slices.Compact(directories); len(directories) > directoriesShown {
 		directories = append(directories[:directoriesShown], "and more")
 	}
-	return fault.New(fault.NotFound, "no backup has %q; there are backups of %s", name, strings.Join(directories, ", "))
+	var hints []string
+	if len(directories) > 0 {
+		hints = append(hints, "; there are backups of "+strings.Join(directories, ", "))
+	}
+	for _, no := range slices.Sorted(maps.Keys(c.failures)) {
+		hints = append(hints, "; "+fault.Message(c.failures[no]))
+	}
+	return fault.New(fault.NotFound, "no known backup has %q%s", name, strings.Join(hints[:min(len(hints), directoriesShown)], "")).At("path")
 }

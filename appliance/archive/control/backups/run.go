@@ -3,6 +3,7 @@ package backups
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -46,7 +47,9 @@ func (s *Service) driveRun(b *Backup, w *worker, all []*Backup) time.Time {
 	if hasTarget {
 		r.target = s.lineTo(b.To)
 	}
-	if w.run.cancel == nil && w.wanted {
+	if w.wanted && w.scrubsSource {
+		w.run.stop()
+	} else if w.run.cancel == nil && w.wanted {
 		w.wanted, w.run.failures = false, 0
 	}
 	return s.start(&w.run, due, within, b.From, b.To, r.do)
@@ -86,7 +89,8 @@ func (r *run) do(ctx context.Context) error {
 		if err == nil {
 			p.Failure = Failure{}
 		} else {
-			p.Failure = Failure{Count: p.Failure.Count + 1, Message: fault.Message(err), Transient: fault.Is(err, fault.Unavailable)}
+			p.Failure = Failure{Count: p.Failure.Count + 1, Message: fault.Message(err), Transient: fault.Is(err, fault.Unavailable),
+				IsClosed: errors.Is(err, errClosed)}
 		}
 		return nil
 	}), err)
@@ -210,16 +214,21 @@ func (s *Service) origin(ctx context.Context, b *Backup, all []*Backup, q *pb.Sc
 // scan stores its result before anything is sent, so that the backup is not called safe meanwhile.
 func (r *run) scan(ctx context.Context, routeID string) (_ *pb.BackupOrigin, end func(), err error) {
 	began := r.o.Clock.Now()
-	// After a failure it is an ordinary scan, so that a laptop which never stays on for a whole scrub is still backed up.
-	isScrub := !r.isWanted && r.Failure.Count == 0 && r.isScrubDue(r.SourceVerifiedAt) && r.scrubHours().Open(began)
-	origin, end, err := r.origin(ctx, r.Backup, r.all, &pb.ScanSource{RouteId: routeID, Busy: r.busy, Scrub: isScrub})
+	q := &pb.ScanSource{RouteId: routeID, Busy: r.busy}
+	// After a failure it is an ordinary scan, so that a laptop which never stays on for a whole part is still backed up.
+	if !r.isWanted && r.Failure.Count == 0 && r.isScrubDue(r.SourceVerifiedAt) && r.scrubHours().Open(began) {
+		q.Scrub = r.nextPart(r.Backup, r.SourceScrub)
+	}
+	r.withWorker(r.ID, func(w *worker) { w.scrubsSource = q.Scrub != nil })
+	origin, end, err := r.origin(ctx, r.Backup, r.all, q)
+	r.withWorker(r.ID, func(w *worker) { w.scrubsSource = false })
 	if err != nil {
 		return nil, nil, err
 	}
 	if err := r.update(ctx, r.Backup, func(_ *store.Tx, p *Progress) error {
-		p.Scanned = Reading{origin.GetStateSha256(), began}
-		if isScrub || p.SourceVerifiedAt.IsZero() {
-			p.SourceVerifiedAt = began
+		p.Scanned, p.SourceVerifiedAt = Reading{origin.GetStateSha256(), began}, cmp.Or(p.SourceVerifiedAt, began)
+		if q.Scrub != nil && p.SourceScrub.advance(q.Scrub, began) {
+			p.SourceVerifiedAt, p.SourceScrub = p.SourceScrub.Began, Pass{}
 		}
 		p.noteBacklog()
 		return nil
@@ -291,7 +300,9 @@ func (p *Progress) note(kind pb.BackupProblemKind, found Problem) {
 	if p.Findings == nil {
 		p.Findings = Problems{}
 	}
-	p.Findings[kind] = found
+	if p.Findings[kind] = found; found.Count == 0 {
+		delete(p.Findings, kind)
+	}
 }
 
 func (r *run) approve(ctx context.Context) error {

@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -25,6 +26,29 @@ func (s *Service) scrubHours() hours.Hours {
 	return h
 }
 
+const (
+	// partTime is about how much of a scrub an interruption loses.
+	partTime = 10 * time.Minute
+	// diskRate is taken for a scrub that has no limit.
+	diskRate = 100 << 20
+	hashes   = 1 << 16
+)
+
+func (s *Service) nextPart(b *Backup, pass Pass) *pb.ScrubPart {
+	parts := 1 + b.Newest.Bytes/cmp.Or(s.o.Scrubs.Rate, diskRate)/int64(partTime/time.Second)
+	part := &pb.ScrubPart{From: pass.Next, BytesPerSecond: uint64(s.o.Scrubs.Rate)}
+	if to := int64(pass.Next) + (hashes+parts-1)/parts; to < hashes {
+		part.To = uint32(to)
+	}
+	return part
+}
+
+// advance notes that a part was read, and reports whether that was the last.
+func (p *Pass) advance(part *pb.ScrubPart, began time.Time) bool {
+	p.Began, p.Next = cmp.Or(p.Began, began), part.To
+	return part.To == 0
+}
+
 // driveScrub starts the reading of a destination if that is due, and otherwise returns when. It needs the lock.
 func (s *Service) driveScrub(b *Backup, w *worker, all []*Backup) time.Time {
 	due, within := s.scrubAt(b.VerifiedAt), s.o.Scrubs.Hours
@@ -34,7 +58,7 @@ func (s *Service) driveScrub(b *Backup, w *worker, all []*Backup) time.Time {
 		return time.Time{}
 	case b.ScrubWanted:
 		due, within = time.Time{}, ""
-	case b.Findings[versionLost].Count > b.Dismissed[versionLost] && slices.ContainsFunc(s.others(b, all), isNew): // such as a disk that is back
+	case b.Scrub.Next > 0, b.Findings[versionLost].Count > b.Dismissed[versionLost] && slices.ContainsFunc(s.others(b, all), isNew): // such as a disk that is back
 		due = time.Time{}
 	case s.o.Scrubs.Age == 0:
 		return time.Time{}
@@ -43,10 +67,10 @@ func (s *Service) driveScrub(b *Backup, w *worker, all []*Backup) time.Time {
 	return s.start(&w.scrub, due, within, b.To, b.To, func(ctx context.Context) error { return s.scrub(ctx, own, all) })
 }
 
-// scrub only reads, so that runs go on meanwhile, unless it finds something to repair.
+// scrub reads the next part. It only reads, so that runs go on meanwhile, unless it finds something to repair.
 func (s *Service) scrub(ctx context.Context, b *Backup, all []*Backup) error {
 	began, at := s.o.Clock.Now(), place{b.To, b.TargetRoot, *b.Name}
-	q, others := &pb.ScrubBackup{}, s.others(b, all)
+	q, others := &pb.ScrubBackup{Part: s.nextPart(b, b.Scrub)}, s.others(b, all)
 	r, err := s.call(ctx, at, &pb.BackupRequest{Operation: &pb.BackupRequest_Scrub{Scrub: q}})
 	if err == nil && len(r.GetReport().GetProblems()) > 0 {
 		var end func()
@@ -61,16 +85,36 @@ func (s *Service) scrub(ctx context.Context, b *Backup, all []*Backup) error {
 	}
 	found := problemsOf(r.GetReport().GetProblems())
 	return s.update(ctx, b, func(_ *store.Tx, p *Progress) error {
-		p.VerifiedAt, p.ScrubWanted, p.Consulted = began, false, nil
+		if p.Scrub.Next != q.Part.From { // a user has asked for a new one
+			return nil
+		}
+		if !p.Scrub.Began.IsZero() { // a destination counts as consulted only if it was there for every part
+			others = slices.DeleteFunc(others, func(other *Backup) bool { return !slices.Contains(p.Consulted, other.No) })
+		}
+		p.Consulted, p.Scrub.Lost = nil, p.Scrub.Lost.plus(found[versionLost])
 		for _, other := range others {
 			p.Consulted = append(p.Consulted, other.No)
 		}
-		delete(p.Findings, versionLost)
-		for kind, problem := range found {
-			p.note(kind, problem)
+		if kept := p.Findings[corrupt]; found[corrupt].Count > 0 {
+			p.note(corrupt, kept.plus(found[corrupt]))
+		}
+		isLast := p.Scrub.advance(q.Part, began)
+		if p.Scrub.Lost.Count > p.Findings[versionLost].Count || isLast {
+			p.note(versionLost, p.Scrub.Lost)
+		}
+		if isLast {
+			p.VerifiedAt, p.ScrubWanted, p.Scrub = p.Scrub.Began, false, Pass{}
 		}
 		return nil
 	})
+}
+
+func (p Problem) plus(other Problem) Problem {
+	if p.Count == 0 {
+		return other
+	}
+	p.Count += other.Count
+	return p
 }
 
 // others are the backups that may have what one has lost, and whose destinations are there.

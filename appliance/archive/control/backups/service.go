@@ -63,6 +63,7 @@ func New(o Options) *Service {
 type worker struct {
 	run, scrub, check task
 	wanted            bool // a user waits for a run that begins after their request
+	scrubsSource      bool // its scan does, slowly
 	// The destination has shown on the connection checked that it has its snapshots, and on ran has last compared its plain copy.
 	checked, ran *line
 	busy         []string // paths to capture

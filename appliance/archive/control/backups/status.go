@@ -225,14 +225,14 @@ const patientTries = 4
 // isRetrying reports a run that has failed for a passing reason, and is about to be repeated.
 func (j *judge) isRetrying() bool {
 	f := j.Failure
-	return f.Transient && f.Count < patientTries && f.Message != errClosed.Msg && j.Policy.Enabled && !j.Policy.Paused && j.isReady(j.From) && j.isReady(j.To)
+	return f.Transient && f.Count < patientTries && !f.IsClosed && j.Policy.Enabled && !j.Policy.Paused && j.isReady(j.From) && j.isReady(j.To)
 }
 
 func (j *judge) failure() {
 	f := j.Failure
 	switch {
 	case f.Count == 0 || !j.Policy.Enabled || !j.isReady(j.From) || !j.isReady(j.To):
-	case f.Message == errClosed.Msg:
+	case f.IsClosed:
 		if !j.isCurrent() {
 			j.add(Waiting, "", "", "%s", f.Message)
 		}

@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/disk"
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/copyfile"
 	"signalbox/appliance/archive/snapshot"
 	"signalbox/appliance/archive/wire/valid"
 	"signalbox/appliance/kit/clock"
@@ -42,6 +43,8 @@ type Options struct {
 	// StateDir gets a cache for each backup of this daemon's directories.
 	StateDir string
 	Clock    clock.Clock
+	// ReadLimit is for scrubs.
+	ReadLimit *copyfile.Bucket
 	// Dial reaches what a call serves at the source of a route.
 	Dial   func(ctx context.Context, routeID, callID string) (Stream, error)
 	Failed func(rootID string, err error)

@@ -126,7 +126,11 @@ func (c *call) scan(q *pb.ScanSource) error {
 	for _, path := range q.GetBusy() {
 		source.Capture([]snapshot.Problem{{Path: path, Cause: snapshot.Busy}})
 	}
-	scan, err := source.Scan(c.ctx, snapshot.ScanOptions{Ignore: sc.ignores, Scrub: q.GetScrub()})
+	o := snapshot.ScanOptions{Ignore: sc.ignores}
+	if q.GetScrub() != nil {
+		o.Scrub = new(c.partOf(q.GetScrub()))
+	}
+	scan, err := source.Scan(c.ctx, o)
 	if err != nil {
 		return err
 	}

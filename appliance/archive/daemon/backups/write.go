@@ -122,33 +122,6 @@ func (c *call) expire(q *pb.ExpireSnapshots) (*pb.BackupResponse, error) {
 	})
 }
 
-func (c *call) scrub(q *pb.ScrubBackup) (*pb.BackupResponse, error) {
-	if q.GetRepair() {
-		return c.write(func(b *snapshot.Backup) (*pb.BackupReport, error) {
-			var origins []snapshot.Origin
-			for _, o := range q.GetOrigins() {
-				if from, _, err := c.dial(o); err == nil { // the others may have all that is lost
-					defer from.Close()
-					origins = append(origins, from)
-				}
-			}
-			return damageReport(b.Scrub(c.ctx, origins...))
-		})
-	}
-	r := snapshot.NewReader(c.root, c.q.GetName())
-	defer r.Close()
-	records, unreadable := r.Records()
-	if unreadable != nil && !errors.Is(unreadable, snapshot.ErrDamaged) {
-		return nil, unreadable
-	}
-	damage, err := r.Verify(c.ctx, records)
-	if err != nil {
-		return nil, err
-	}
-	report, err := damageReport(damage, unreadable)
-	return &pb.BackupResponse{Report: report}, err
-}
-
 // Evict has the backup that shows a path keep it as evicted, so that the plain copy does not follow its removal from the source.
 // The job has read that copy already.
 func (s *Service) Evict(ctx context.Context, jobID, rootID, place string) error {

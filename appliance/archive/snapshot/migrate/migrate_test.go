@@ -52,7 +52,7 @@ func TestEveryTimeRestoresAsBefore(t *testing.T) {
 			testkit.NoError(t, os.Remove(r.control("trash"))) // so an earlier release has nothing to expire
 			r.wantReferences(c.references)
 			r.wantNamed(versions...)
-			if damage := testkit.Must(r.reader().Verify(t.Context(), r.records())); len(damage.Files)+len(damage.Corrupt) > 0 {
+			if damage := testkit.Must(r.reader().Verify(t.Context(), snapshot.Part{}, r.records())); len(damage.Files)+len(damage.Corrupt) > 0 {
 				t.Errorf("%+v", damage)
 			}
 			if testkit.Must(Pending(r.backup().Root)) || r.migrate(Facts{}).Backups[0].Records > 0 {

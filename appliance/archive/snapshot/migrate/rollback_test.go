@@ -14,6 +14,7 @@ import (
 	_ "modernc.org/sqlite"
 
 	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/appliance/archive/snapshot"
 )
 
 // TestARollback has release 0.5.0 run on a migrated root with its databases of before, and expire versions as soon as it can.
@@ -95,7 +96,7 @@ func TestARollback(t *testing.T) {
 	r.now = time.Now()
 	r.migrate(facts)
 	r.take()
-	if damage := testkit.Must(r.reader().Verify(t.Context(), r.records())); len(damage.Files) > 0 || hasVersion("oslo.jpg") {
+	if damage := testkit.Must(r.reader().Verify(t.Context(), snapshot.Part{}, r.records())); len(damage.Files) > 0 || hasVersion("oslo.jpg") {
 		t.Errorf("%+v", damage)
 	}
 	r.wantNamed(file("trip/oslo.jpg", "the first version of photos/trip/oslo.jpg\n"), file("trip/oslo.jpg", "edited after the rollback"),

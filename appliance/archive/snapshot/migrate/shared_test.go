@@ -74,7 +74,7 @@ func TestASourceKeepsTheTrashOfItsEviction(t *testing.T) {
 	r.wantNamed(file("taxes/2026.txt", "the first version of scans/taxes/2026.txt\na second version\n"))
 	put(t, r.dst+"/taxes/notes.txt", "edited")
 	before["taxes/notes.txt"] = "edited"
-	if testkit.Must(r.backup().Scrub(t.Context())); !maps.Equal(before, texts(t, r.dst)) {
+	if testkit.Must(r.backup().Scrub(t.Context(), snapshot.Part{})); !maps.Equal(before, texts(t, r.dst)) {
 		t.Errorf("a scrub has changed the source to %q", texts(t, r.dst))
 	}
 }

@@ -1,6 +1,8 @@
 package valid
 
 import (
+	"math"
+
 	"google.golang.org/protobuf/proto"
 
 	"signalbox/appliance/archive"
@@ -40,6 +42,8 @@ func backupMessage(m proto.Message) error {
 		return run(m, (*checker).approveSnapshot)
 	case *pb.ExpireSnapshots:
 		return run(m, (*checker).expireSnapshots)
+	case *pb.ScrubPart:
+		c.scrubPart(m)
 	case *pb.ScrubBackup:
 		return run(m, (*checker).scrubBackup)
 	case *pb.BackupQuery:
@@ -120,6 +124,13 @@ func (c *checker) scanSource(m *pb.ScanSource) {
 	c.uuids("other_backup_ids", m.OtherBackupIds, maxListed)
 	required(c, "scope", m.Scope, (*checker).backupScope)
 	c.atMost("busy", len(m.Busy), archive.MaxBusyPaths)
+	optional(c, "scrub", m.Scrub, (*checker).scrubPart)
+}
+
+func (c *checker) scrubPart(m *pb.ScrubPart) {
+	c.must(m.From <= math.MaxUint16, "from", "must be below 65536")
+	c.must(m.To <= math.MaxUint16 && (m.To == 0 || m.To > m.From), "to", "must be 0, or above from and below 65536")
+	c.counter("bytes_per_second", m.BytesPerSecond)
 }
 
 func (c *checker) offerBackup(m *pb.OfferBackup) {
@@ -154,6 +165,7 @@ func (c *checker) expireSnapshots(m *pb.ExpireSnapshots) {
 func (c *checker) scrubBackup(m *pb.ScrubBackup) {
 	c.atMost("origins", len(m.Origins), archive.MaxOrigins)
 	each(c, "origins", m.Origins, (*checker).backupOrigin)
+	optional(c, "part", m.Part, (*checker).scrubPart)
 }
 
 func (c *checker) backupQuery(m *pb.BackupQuery) {
