@@ -48,7 +48,7 @@ func TestAScrubRepairsAnOldVersionFromTheOtherDisk(t *testing.T) {
 	r.are(verified, verified)
 	nas.shell(t, `f=$(find desk/docs/.archive-control/history -name cv.txt); cp -p $f ../was; printf THE | dd of=$f conv=notrunc 2>&1; touch -r ../was $f`)
 	r.daysPass(82, s, nas, r.to)
-	r.are(verified+`; the copy of ".archive-control/history/`, verified)
+	r.are(verified+`; the copy of "cv.txt" was changed outside Signalbox`, verified)
 	r.tells(alerts, "desk:/docs")
 	r.to.Stop()
 	r.restoreDirectory(shape.NewRestore{Path: s.path, AsOf: first})

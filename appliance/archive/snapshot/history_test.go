@@ -290,7 +290,6 @@ func TestThePartsOfAScrubReadEachContentOnce(t *testing.T) {
 	}
 	r.rest()
 	s := r.runSafely()
-	rot(t, r.backup.Root, "dir/7", fmt.Sprintf("%01000d", -7), r.backup.Root, plain.stampsFile)
 	var atSource, atDestination int
 	count := func(bytes *int) func(context.Context, int) error {
 		return func(_ context.Context, n int) error {
@@ -298,20 +297,25 @@ func TestThePartsOfAScrubReadEachContentOnce(t *testing.T) {
 			return nil
 		}
 	}
-	var damaged []Problem
-	for _, part := range []Part{{To: 20000}, {From: 20000, To: 40000}, {From: 40000}} {
+	parts := []Part{{To: 20000}, {From: 20000, To: 40000}, {From: 40000}}
+	for _, part := range parts {
 		part.Wait = count(&atDestination)
-		damaged = append(damaged, testkit.Must(r.reader().Verify(t.Context(), part, r.records())).Files...)
+		wantProblems(t, testkit.Must(r.reader().Verify(t.Context(), part, r.records())).Files)
 		before := atSource
 		part.Wait = count(&atSource)
 		if r.scan(ScanOptions{Scrub: &part}).Tree != s.Tree || atSource == before {
 			t.Errorf("from %d, the scan has another tree, or has read nothing", part.From)
 		}
 	}
-	wantProblems(t, damaged, "damaged dir/7")
-	if atSource != 20000 || atDestination < 20000 || atDestination > 23000 {
+	if atSource != 20000 || atDestination/1000 > 21 || atDestination < 20000 {
 		t.Errorf("they have read %d bytes at the source, and %d at the destination", atSource, atDestination)
 	}
+	rot(t, r.backup.Root, "dir/7", fmt.Sprintf("%01000d", -7), r.backup.Root, plain.stampsFile)
+	var damaged []Problem
+	for _, part := range parts {
+		damaged = append(damaged, testkit.Must(r.reader().Verify(t.Context(), part, r.records())).Files...)
+	}
+	wantProblems(t, damaged, "damaged dir/7")
 }
 
 func TestAReaderWritesNothingAndNeedsNoCache(t *testing.T) {

@@ -129,6 +129,7 @@ type Failure struct {
 	Message   string `json:"message"`
 	Transient bool   `json:"transient,omitempty"`
 	IsClosed  bool   `json:"is_closed,omitempty"` // its route was, at that hour
+	IsFull    bool   `json:"is_full,omitempty"`   // its destination was
 }
 
 // Snapshot is one without its files.

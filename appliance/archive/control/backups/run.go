@@ -90,7 +90,7 @@ func (r *run) do(ctx context.Context) error {
 			p.Failure = Failure{}
 		} else {
 			p.Failure = Failure{Count: p.Failure.Count + 1, Message: fault.Message(err), Transient: fault.Is(err, fault.Unavailable),
-				IsClosed: errors.Is(err, errClosed)}
+				IsClosed: errors.Is(err, errClosed), IsFull: detailOf(err).GetCode() == pb.ErrorCode_ERROR_CODE_NO_SPACE}
 		}
 		return nil
 	}), err)

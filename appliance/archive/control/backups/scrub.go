@@ -72,7 +72,8 @@ func (s *Service) scrub(ctx context.Context, b *Backup, all []*Backup) error {
 	began, at := s.o.Clock.Now(), place{b.To, b.TargetRoot, *b.Name}
 	q, others := &pb.ScrubBackup{Part: s.nextPart(b, b.Scrub)}, s.others(b, all)
 	r, err := s.call(ctx, at, &pb.BackupRequest{Operation: &pb.BackupRequest_Scrub{Scrub: q}})
-	if err == nil && len(r.GetReport().GetProblems()) > 0 {
+	before := problemsOf(r.GetReport().GetProblems())
+	if err == nil && len(before) > 0 {
 		var end func()
 		q.Origins, end = s.serveCopies(ctx, b, all, others)
 		q.Repair = true
@@ -97,6 +98,8 @@ func (s *Service) scrub(ctx context.Context, b *Backup, all []*Backup) error {
 		}
 		if kept := p.Findings[corrupt]; found[corrupt].Count > 0 {
 			p.note(corrupt, kept.plus(found[corrupt]))
+		} else if before[versionLost].Count > found[versionLost].Count { // repaired, and no disk was at fault
+			p.note(setAside, p.Findings[setAside].plus(before[versionLost]))
 		}
 		isLast := p.Scrub.advance(q.Part, began)
 		if p.Scrub.Lost.Count > p.Findings[versionLost].Count || isLast {

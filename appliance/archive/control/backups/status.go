@@ -236,6 +236,8 @@ func (j *judge) failure() {
 		if !j.isCurrent() {
 			j.add(Waiting, "", "", "%s", f.Message)
 		}
+	case f.IsFull:
+		j.add(AtRisk, NoSpace, "", "the destination has no space for the latest changes")
 	case j.isRetrying():
 		j.add(Copying, "", "", "trying again: %s", f.Message)
 	default:
@@ -295,7 +297,7 @@ func (j *judge) damage() {
 	for _, kind := range []pb.BackupProblemKind{corrupt, setAside} {
 		how := map[pb.BackupProblemKind]string{corrupt: "was corrupt, so check the destination's disk", setAside: "was changed outside Signalbox, so check that machine"}
 		if p := j.Findings[kind]; p.Count > 0 {
-			j.add("", Changed, forget, "the copy of %s %s; those bytes are in its .archive-control, under set-aside", p, how[kind]).Forgettable = true
+			j.add("", Changed, forget, "the copy of %s %s; any other bytes are kept in its .archive-control", p, how[kind]).Forgettable = true
 		}
 	}
 }

@@ -43,7 +43,7 @@ func backupMessage(m proto.Message) error {
 	case *pb.ExpireSnapshots:
 		return run(m, (*checker).expireSnapshots)
 	case *pb.ScrubPart:
-		c.scrubPart(m)
+		return run(m, (*checker).scrubPart)
 	case *pb.ScrubBackup:
 		return run(m, (*checker).scrubBackup)
 	case *pb.BackupQuery:
