@@ -1238,14 +1238,9 @@ CREATE TABLE archive_preview_files (
   warning       TEXT    NOT NULL DEFAULT '',
   kind          INTEGER NOT NULL DEFAULT 0, -- FileKind
   change        TEXT    NOT NULL DEFAULT '', -- new, changed, gone, attributes, left_out or empty
-  old_bytes     INTEGER,                    -- size of the file that a refresh removes, or replaces with other content
-  sha256        BLOB,                       -- of that other content
-  verdict       TEXT    NOT NULL DEFAULT '', -- on the new content: revised, garbled or empty
   PRIMARY KEY (preview_no, file_index)
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX archive_previews_by_job ON archive_previews (job_no) WHERE job_no IS NOT NULL;
-CREATE INDEX archive_preview_files_changed ON archive_preview_files (preview_no) WHERE change <> '';
-CREATE INDEX archive_preview_files_garbled ON archive_preview_files (preview_no) WHERE verdict = 'garbled';
 
 CREATE TABLE archive_jobs (
   job_no            INTEGER PRIMARY KEY AUTOINCREMENT,
@@ -1616,7 +1611,6 @@ CREATE TABLE archive_mirrors (
   path             TEXT    NOT NULL, -- root, directory and name
   source_daemon_no INTEGER NOT NULL,
   revision         INTEGER NOT NULL,
-  disks            TEXT    NOT NULL, -- the source's root mark and mounts when both last had the same files, one to a line
   paths            BLOB    NOT NULL, -- folder.PathSet
   source_dir       TEXT    NOT NULL, -- root and directory of the source, which has the copy's name; '': 0.4.0 did not store them
   PRIMARY KEY (daemon_no, path, source_daemon_no, source_dir)

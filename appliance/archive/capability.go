@@ -29,16 +29,15 @@ const (
 	CapAddVerified          = "backend.add_verified"
 	CapVerifyPieces         = "verify.pieces"
 	CapStartsWhole          = "backend.starts_whole" // a torrent is started only with all its files
-	CapFolders              = "content.folders"      // folders that are in use, renames, and purges that are proven file by file
+	CapFolders              = "content.folders"      // content without a torrent, and purges that are proven file by file
 	CapBare                 = "content.bare"         // links at the top of a root, and trees without files
-	CapVersions             = "content.versions"     // old versions, the origins of copies, and restores of whole directories
 	CapDestination          = "content.destination"  // content roots are created on request
 	CapSplitPool            = "content.split_pool"   // a content root is a pool that refuses links between its disks
 )
 
 var capabilities = []string{CapRouteSharedDirectory, CapRouteRsyncSSH, CapRouteSyncthing, CapRouteDirect, CapRouteRelayed, CapRouteAutomatic,
 	CapRouteProvisioning, CapSparse, CapReflink, CapHardlink, CapPartfileCopy, CapPartfileExplode, CapV2, CapPaddingSynthesis, CapEviction,
-	CapRestore, CapExportMetainfo, CapAddVerified, CapVerifyPieces, CapStartsWhole, CapFolders, CapBare, CapVersions, CapDestination, CapSplitPool}
+	CapRestore, CapExportMetainfo, CapAddVerified, CapVerifyPieces, CapStartsWhole, CapFolders, CapBare, CapDestination, CapSplitPool}
 
 // ExtendSelection, among the required capabilities of a job, marks a transfer that adds files to the selection of a torrent that
 // the target has.

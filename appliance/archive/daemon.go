@@ -60,13 +60,12 @@ const (
 	RemoveRoute        CommandKind = 24
 	CloseJob           CommandKind = 25
 	ScrubCopies        CommandKind = 30
-	ExpireVersions     CommandKind = 31
 )
 
 var commandNames = map[CommandKind]string{AssignJob: "assign_job", ExecuteStep: "execute_step", CancelJob: "cancel_job",
 	ReconcileJob: "reconcile_job", InventoryQuery: "inventory_query", RequestJobSnapshot: "request_job_snapshot",
 	CreateRoute: "create_route", UpdateRoute: "update_route", RemoveRoute: "remove_route", CloseJob: "close_job",
-	ScrubCopies: "scrub_copies", ExpireVersions: "expire_versions"}
+	ScrubCopies: "scrub_copies"}
 
 // String returns the name of the operation as in the schema.
 func (k CommandKind) String() string {
@@ -101,8 +100,6 @@ func KindOf(c *pb.Command) CommandKind {
 		return CloseJob
 	case *pb.Command_ScrubCopies:
 		return ScrubCopies
-	case *pb.Command_ExpireVersions:
-		return ExpireVersions
 	}
 	return 0
 }

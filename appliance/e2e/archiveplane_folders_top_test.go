@@ -9,11 +9,8 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest/needs"
-	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
-	"signalbox/appliance/archive/files/beneath"
-	"signalbox/appliance/archive/files/versions"
 	"signalbox/transport/api/shape"
 )
 
@@ -37,41 +34,6 @@ func sameEntries(t *testing.T, got, want string, flags ...string) {
 	must(t, err)
 	lend(top)
 	sameRoot(t, got, want, flags...)
-}
-
-// awaitRecord waits until the target knows the attributes that a root of the source has now, and which of its folders are emptied.
-func (r folderRig) awaitRecord(root string, emptied ...string) {
-	r.t.Helper()
-	r.awaitRecordOf(r.from.Path(root, ""), r.to.Path(root, ""), keepPolicy+"/dry-run", emptied)
-}
-
-// awaitRecordOf is awaitRecord for two directories. A request to the endpoint has the policy look again.
-func (r *archiveRig) awaitRecordOf(root, itsCopy, endpoint string, emptied []string) {
-	r.t.Helper()
-	top, err := os.Stat(root)
-	must(r.t, err)
-	copied, err := beneath.Open(itsCopy, beneath.Options{})
-	must(r.t, err)
-	defer copied.Close()
-	r.Eventually("the target's record of "+root, func() bool {
-		origins, err := versions.Origins(copied)
-		must(r.t, err)
-		must(r.t, versions.AddSourceRoots(copied, origins, archive.Latest))
-		var empty []string
-		var state *pb.DirectoryState
-		for _, o := range origins {
-			state = o.GetSourceRoot()
-			_, err := os.Lstat(filepath.Join(root, o.GetPath()))
-			if err == nil && archive.AbsenceAt(o, archive.Latest) != nil {
-				empty = append(empty, o.GetPath())
-			}
-		}
-		if slices.Equal(empty, emptied) && state.GetMtime().AsTime().Equal(top.ModTime()) && state.GetOwnership().GetMode() == uint32(top.Mode().Perm()) {
-			return true
-		}
-		r.Do("POST", endpoint, nil, 200, nil)
-		return false
-	})
 }
 
 // originalRoot keeps the entries of a root as they are now.

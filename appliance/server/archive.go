@@ -219,8 +219,6 @@ func (p *archiveControl) buildServices(log zerolog.Logger, replaced func() bool)
 		Alert: p.alertQuarantine,
 	})
 	p.preflight = preflight.New(p.db, preflight.Options{
-		Selected:  policy.Selected,
-		Suspect:   p.copies.Suspect,
 		Inventory: p.inventory,
 		Routes:    p.routes,
 		Hub:       p.hub,
@@ -297,7 +295,6 @@ func (p *archiveControl) handleCommands() {
 	}
 	p.commands.Handle(archive.InventoryQuery, p.inventory)
 	p.commands.Handle(archive.ScrubCopies, p.copies)
-	p.commands.Handle(archive.ExpireVersions, p.copies)
 	for _, kind := range []command.Kind{archive.CreateRoute, archive.UpdateRoute, archive.RemoveRoute} {
 		p.commands.Handle(kind, p.routes)
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 
-	"signalbox/appliance/archive"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
@@ -27,7 +26,7 @@ func jobState(j *shape.Job) string {
 // jobOperation tells apart the jobs that replace files.
 func jobOperation(j *shape.Job) string {
 	switch {
-	case len(j.Undoes) > 0, archive.IsAsOf(j.ResourceID):
+	case len(j.Undoes) > 0:
 		return "restore"
 	case j.Mend:
 		return "repair"
@@ -35,14 +34,6 @@ func jobOperation(j *shape.Job) string {
 		return "refresh"
 	}
 	return j.Operation
-}
-
-// itemOperation tells a restore from the refresh or transfer that carries it out.
-func itemOperation(it *shape.BatchItem) string {
-	if archive.IsAsOf(cli.Text(it.ResourceID)) {
-		return "restore"
-	}
-	return it.Operation
 }
 
 // jobWay is where the content goes.

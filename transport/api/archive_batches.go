@@ -244,14 +244,8 @@ func operationWord(r *job.Request) string {
 }
 
 func showBatchItem(v *batch.ItemView) shape.BatchItem {
-	operation := operationWord(&v.Request)
-	if v.Agreed.Removal {
-		operation = shape.TrashOperation
-	}
-	if v.Agreed.Root != nil || v.Agreed.Links != nil {
-		operation = shape.AttributesOperation
-	}
-	return shape.BatchItem{Number: v.No, Name: v.Name, ResourceID: optional.Of(v.Request.ResourceID), Operation: operation,
+
+	return shape.BatchItem{Number: v.No, Name: v.Name, ResourceID: optional.Of(v.Request.ResourceID), Operation: operationWord(&v.Request),
 		Source: showMachine(v.Source), Target: showMachine(v.Target), State: string(v.State), Why: optional.Of(v.Why), Reason: optional.Of(v.Request.Origin.Reason),
 		Bytes: v.Bytes, Warnings: texts(v.Agreed.Warnings), JobID: idOrNull(v.Job), RetryAt: instant(v.RetryAt), EndedAt: instant(v.EndedAt)}
 }

@@ -142,8 +142,6 @@ func batchPage(v *visit) (*page, error) {
 func (v *visit) batchActions(b batchRow) (actions []action) {
 	here, ofPolicy := v.url("batches", b.ID), b.Operation == "policy"
 	switch {
-	case b.State == "previewed" && b.Left() > 0 && b.Preview.Restore:
-		actions = append(actions, action{Label: "Restore…", Icon: "play", URL: here + "/start", Tone: "primary"})
 	case b.State == "previewed" && b.Left() > 0:
 		actions = append(actions, action{Label: "Start…", Icon: "play", URL: here + "/start", Tone: "primary"})
 	case b.State == "started" && b.Paused:

@@ -98,10 +98,6 @@ func startBatchForm(v *visit) (*form, error) {
 	f := &form{Title: "Start this batch?", Text: []string{sentence(b.Title), count(ready.Items, "item") + ", " + size(ready.Bytes) + ". Items with conflicts are left out."},
 		Verb: "Queue " + count(ready.Items, "item"), Cancel: v.url("batches", b.ID), CLI: cli("batches", "start", b.ID),
 		Do: func() (*page, error) { return changeBatch("start", "The batch is queued.")(v) }}
-	if b.Preview.Restore {
-		f.Title, f.Verb = "Restore "+count(ready.Items, "folder")+"?", "Restore"
-		f.Text = []string{sentence(b.Title), "What it replaces or removes moves to the trash."}
-	}
 	if b.Operation == "move" || b.Operation == "evict" {
 		var first shape.Page[shape.BatchItem]
 		q := shape.BatchItemsQuery{State: "queued", Limit: 1}

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 
-	"signalbox/appliance/archive"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
@@ -66,8 +65,6 @@ func (j jobRow) Purpose() string {
 		return "Remove from " + source + ", keep on " + target
 	case j.Mend:
 		return "Repair on " + target + " from " + source
-	case archive.IsAsOf(j.ResourceID):
-		return "Restore to " + target + " from " + source
 	case j.Refresh:
 		return "Refresh " + target + " from " + source
 	case j.EvictAfter:

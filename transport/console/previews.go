@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"signalbox/appliance/archive"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/term"
 	"signalbox/transport/api/shape"
@@ -44,11 +43,7 @@ func (v *visit) readPreview(id string) (*previewView, error) {
 	p.ByDigests = p.dropWarning(term.CodeByDigests) // every plain directory gets it: as a warning, it would teach people to skip the others
 	p.Source, p.Target = labelOf(daemons, p.Asked.SourceID), labelOf(daemons, p.Asked.TargetID)
 	if p.JobID == nil {
-		resource, asOf := archive.ParseAsOf(p.Asked.ResourceID)
-		p.Name, err = v.resourceName(p.Asked.SourceID, resource)
-		if !asOf.IsZero() && !asOf.Equal(archive.Latest) {
-			p.Name += " as of " + asOf.Format("2006-01-02 15:04 UTC")
-		}
+		p.Name, err = v.resourceName(p.Asked.SourceID, p.Asked.ResourceID)
 		return p, err
 	}
 	var j jobRow
@@ -82,11 +77,6 @@ func (p *previewView) plan() (verb string, text []string) {
 		verb, text = "Evict", []string{"Evict " + what + " on " + p.Source + ", and keep it on " + p.Target + "."}
 	case p.Asked.Mend:
 		verb, text = "Repair", []string{"Replace the corrupt files of " + p.Name + " on " + p.Target + " from " + p.Source + ".", "The corrupt files stay in the trash."}
-	case archive.IsAsOf(p.Asked.ResourceID):
-		verb, text = "Restore", []string{"Restore " + what + " from " + p.Source + " to " + p.Target + "."}
-		if s.Refresh != nil && s.Refresh.Changed+s.Refresh.Gone > 0 {
-			text = append(text, "What it replaces or removes moves to the trash.")
-		}
 	case s.Refresh != nil:
 		verb, text = "Refresh", []string{"Make " + what + " on " + p.Target + " equal to the one on " + p.Source + ".", "Old versions stay in the trash."}
 	case p.Asked.EvictAfter:

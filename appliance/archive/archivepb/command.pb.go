@@ -54,7 +54,6 @@ type Command struct {
 	//	*Command_RemoveRoute
 	//	*Command_CloseJob
 	//	*Command_ScrubCopies
-	//	*Command_ExpireVersions
 	Operation     isCommand_Operation `protobuf_oneof:"operation"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -238,15 +237,6 @@ func (x *Command) GetScrubCopies() *ScrubCopies {
 	return nil
 }
 
-func (x *Command) GetExpireVersions() *ExpireVersions {
-	if x != nil {
-		if x, ok := x.Operation.(*Command_ExpireVersions); ok {
-			return x.ExpireVersions
-		}
-	}
-	return nil
-}
-
 type isCommand_Operation interface {
 	isCommand_Operation()
 }
@@ -306,11 +296,6 @@ type Command_ScrubCopies struct {
 	ScrubCopies *ScrubCopies `protobuf:"bytes,30,opt,name=scrub_copies,json=scrubCopies,proto3,oneof"`
 }
 
-type Command_ExpireVersions struct {
-	// Only with content.versions.
-	ExpireVersions *ExpireVersions `protobuf:"bytes,31,opt,name=expire_versions,json=expireVersions,proto3,oneof"`
-}
-
 func (*Command_AssignJob) isCommand_Operation() {}
 
 func (*Command_ExecuteStep) isCommand_Operation() {}
@@ -332,8 +317,6 @@ func (*Command_RemoveRoute) isCommand_Operation() {}
 func (*Command_CloseJob) isCommand_Operation() {}
 
 func (*Command_ScrubCopies) isCommand_Operation() {}
-
-func (*Command_ExpireVersions) isCommand_Operation() {}
 
 // CommandPrecondition is the state of the job that a command was made for.
 type CommandPrecondition struct {
@@ -1500,7 +1483,7 @@ var File_archive_control_v1_command_proto protoreflect.FileDescriptor
 
 const file_archive_control_v1_command_proto_rawDesc = "" +
 	"\n" +
-	" archive_control/v1/command.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\"archive_control/v1/inventory.proto\x1a\x1carchive_control/v1/job.proto\x1a\x1earchive_control/v1/route.proto\x1a\x1earchive_control/v1/scrub.proto\x1a!archive_control/v1/versions.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x84\t\n" +
+	" archive_control/v1/command.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\"archive_control/v1/inventory.proto\x1a\x1carchive_control/v1/job.proto\x1a\x1earchive_control/v1/route.proto\x1a\x1earchive_control/v1/scrub.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xcc\b\n" +
 	"\aCommand\x12\x1d\n" +
 	"\n" +
 	"command_id\x18\x01 \x01(\tR\tcommandId\x12\x1b\n" +
@@ -1521,9 +1504,8 @@ const file_archive_control_v1_command_proto_rawDesc = "" +
 	"\fupdate_route\x18\x17 \x01(\v2\x1f.archive_control.v1.UpdateRouteH\x00R\vupdateRoute\x12D\n" +
 	"\fremove_route\x18\x18 \x01(\v2\x1f.archive_control.v1.RemoveRouteH\x00R\vremoveRoute\x12;\n" +
 	"\tclose_job\x18\x19 \x01(\v2\x1c.archive_control.v1.CloseJobH\x00R\bcloseJob\x12D\n" +
-	"\fscrub_copies\x18\x1e \x01(\v2\x1f.archive_control.v1.ScrubCopiesH\x00R\vscrubCopies\x12M\n" +
-	"\x0fexpire_versions\x18\x1f \x01(\v2\".archive_control.v1.ExpireVersionsH\x00R\x0eexpireVersionsB\v\n" +
-	"\toperationJ\x06\b\x84\a\x10\xe8\a\"\xb8\x01\n" +
+	"\fscrub_copies\x18\x1e \x01(\v2\x1f.archive_control.v1.ScrubCopiesH\x00R\vscrubCopiesB\v\n" +
+	"\toperationJ\x06\b\x84\a\x10\xe8\aJ\x04\b\x1f\x10 R\x0fexpire_versions\"\xb8\x01\n" +
 	"\x13CommandPrecondition\x12+\n" +
 	"\x11expected_revision\x18\x01 \x01(\x04R\x10expectedRevision\x12?\n" +
 	"\x1cexpected_last_event_sequence\x18\x02 \x01(\x04R\x19expectedLastEventSequence\x12+\n" +
@@ -1643,17 +1625,16 @@ var file_archive_control_v1_command_proto_goTypes = []any{
 	(*UpdateRoute)(nil),           // 20: archive_control.v1.UpdateRoute
 	(*RemoveRoute)(nil),           // 21: archive_control.v1.RemoveRoute
 	(*ScrubCopies)(nil),           // 22: archive_control.v1.ScrubCopies
-	(*ExpireVersions)(nil),        // 23: archive_control.v1.ExpireVersions
-	(AckStatus)(0),                // 24: archive_control.v1.AckStatus
-	(*ErrorDetail)(nil),           // 25: archive_control.v1.ErrorDetail
-	(*JobCursor)(nil),             // 26: archive_control.v1.JobCursor
-	(*JobDefinition)(nil),         // 27: archive_control.v1.JobDefinition
-	(ParticipantRole)(0),          // 28: archive_control.v1.ParticipantRole
-	(JobStep)(0),                  // 29: archive_control.v1.JobStep
-	(*CommitEvidence)(nil),        // 30: archive_control.v1.CommitEvidence
-	(CleanupPolicy)(0),            // 31: archive_control.v1.CleanupPolicy
-	(ReconcileDisposition)(0),     // 32: archive_control.v1.ReconcileDisposition
-	(JobState)(0),                 // 33: archive_control.v1.JobState
+	(AckStatus)(0),                // 23: archive_control.v1.AckStatus
+	(*ErrorDetail)(nil),           // 24: archive_control.v1.ErrorDetail
+	(*JobCursor)(nil),             // 25: archive_control.v1.JobCursor
+	(*JobDefinition)(nil),         // 26: archive_control.v1.JobDefinition
+	(ParticipantRole)(0),          // 27: archive_control.v1.ParticipantRole
+	(JobStep)(0),                  // 28: archive_control.v1.JobStep
+	(*CommitEvidence)(nil),        // 29: archive_control.v1.CommitEvidence
+	(CleanupPolicy)(0),            // 30: archive_control.v1.CleanupPolicy
+	(ReconcileDisposition)(0),     // 31: archive_control.v1.ReconcileDisposition
+	(JobState)(0),                 // 32: archive_control.v1.JobState
 }
 var file_archive_control_v1_command_proto_depIdxs = []int32{
 	17, // 0: archive_control.v1.Command.issued_at:type_name -> google.protobuf.Timestamp
@@ -1669,36 +1650,35 @@ var file_archive_control_v1_command_proto_depIdxs = []int32{
 	21, // 10: archive_control.v1.Command.remove_route:type_name -> archive_control.v1.RemoveRoute
 	15, // 11: archive_control.v1.Command.close_job:type_name -> archive_control.v1.CloseJob
 	22, // 12: archive_control.v1.Command.scrub_copies:type_name -> archive_control.v1.ScrubCopies
-	23, // 13: archive_control.v1.Command.expire_versions:type_name -> archive_control.v1.ExpireVersions
-	24, // 14: archive_control.v1.CommandAck.status:type_name -> archive_control.v1.AckStatus
-	24, // 15: archive_control.v1.CommandAck.stored_status:type_name -> archive_control.v1.AckStatus
-	25, // 16: archive_control.v1.CommandAck.error:type_name -> archive_control.v1.ErrorDetail
-	26, // 17: archive_control.v1.CommandAck.cursor:type_name -> archive_control.v1.JobCursor
-	17, // 18: archive_control.v1.CommandAck.decided_at:type_name -> google.protobuf.Timestamp
-	27, // 19: archive_control.v1.AssignJob.definition:type_name -> archive_control.v1.JobDefinition
-	28, // 20: archive_control.v1.AssignJob.role:type_name -> archive_control.v1.ParticipantRole
-	29, // 21: archive_control.v1.ExecuteStepCommand.step:type_name -> archive_control.v1.JobStep
-	5,  // 22: archive_control.v1.ExecuteStepCommand.stage:type_name -> archive_control.v1.StageParams
-	6,  // 23: archive_control.v1.ExecuteStepCommand.transfer:type_name -> archive_control.v1.TransferParams
-	7,  // 24: archive_control.v1.ExecuteStepCommand.materialize:type_name -> archive_control.v1.MaterializeParams
-	8,  // 25: archive_control.v1.ExecuteStepCommand.verify:type_name -> archive_control.v1.VerifyParams
-	9,  // 26: archive_control.v1.ExecuteStepCommand.commit:type_name -> archive_control.v1.CommitParams
-	10, // 27: archive_control.v1.ExecuteStepCommand.release:type_name -> archive_control.v1.ReleaseParams
-	11, // 28: archive_control.v1.ExecuteStepCommand.purge:type_name -> archive_control.v1.PurgeParams
-	12, // 29: archive_control.v1.ExecuteStepCommand.restore:type_name -> archive_control.v1.RestoreParams
-	30, // 30: archive_control.v1.ReleaseParams.target_commit:type_name -> archive_control.v1.CommitEvidence
-	17, // 31: archive_control.v1.PurgeParams.not_before:type_name -> google.protobuf.Timestamp
-	31, // 32: archive_control.v1.CancelJobCommand.cleanup:type_name -> archive_control.v1.CleanupPolicy
-	26, // 33: archive_control.v1.ReconcileJobCommand.authoritative:type_name -> archive_control.v1.JobCursor
-	32, // 34: archive_control.v1.ReconcileJobCommand.disposition:type_name -> archive_control.v1.ReconcileDisposition
-	25, // 35: archive_control.v1.ReconcileJobCommand.reason:type_name -> archive_control.v1.ErrorDetail
-	27, // 36: archive_control.v1.ReconcileJobCommand.definition:type_name -> archive_control.v1.JobDefinition
-	33, // 37: archive_control.v1.CloseJob.final_state:type_name -> archive_control.v1.JobState
-	38, // [38:38] is the sub-list for method output_type
-	38, // [38:38] is the sub-list for method input_type
-	38, // [38:38] is the sub-list for extension type_name
-	38, // [38:38] is the sub-list for extension extendee
-	0,  // [0:38] is the sub-list for field type_name
+	23, // 13: archive_control.v1.CommandAck.status:type_name -> archive_control.v1.AckStatus
+	23, // 14: archive_control.v1.CommandAck.stored_status:type_name -> archive_control.v1.AckStatus
+	24, // 15: archive_control.v1.CommandAck.error:type_name -> archive_control.v1.ErrorDetail
+	25, // 16: archive_control.v1.CommandAck.cursor:type_name -> archive_control.v1.JobCursor
+	17, // 17: archive_control.v1.CommandAck.decided_at:type_name -> google.protobuf.Timestamp
+	26, // 18: archive_control.v1.AssignJob.definition:type_name -> archive_control.v1.JobDefinition
+	27, // 19: archive_control.v1.AssignJob.role:type_name -> archive_control.v1.ParticipantRole
+	28, // 20: archive_control.v1.ExecuteStepCommand.step:type_name -> archive_control.v1.JobStep
+	5,  // 21: archive_control.v1.ExecuteStepCommand.stage:type_name -> archive_control.v1.StageParams
+	6,  // 22: archive_control.v1.ExecuteStepCommand.transfer:type_name -> archive_control.v1.TransferParams
+	7,  // 23: archive_control.v1.ExecuteStepCommand.materialize:type_name -> archive_control.v1.MaterializeParams
+	8,  // 24: archive_control.v1.ExecuteStepCommand.verify:type_name -> archive_control.v1.VerifyParams
+	9,  // 25: archive_control.v1.ExecuteStepCommand.commit:type_name -> archive_control.v1.CommitParams
+	10, // 26: archive_control.v1.ExecuteStepCommand.release:type_name -> archive_control.v1.ReleaseParams
+	11, // 27: archive_control.v1.ExecuteStepCommand.purge:type_name -> archive_control.v1.PurgeParams
+	12, // 28: archive_control.v1.ExecuteStepCommand.restore:type_name -> archive_control.v1.RestoreParams
+	29, // 29: archive_control.v1.ReleaseParams.target_commit:type_name -> archive_control.v1.CommitEvidence
+	17, // 30: archive_control.v1.PurgeParams.not_before:type_name -> google.protobuf.Timestamp
+	30, // 31: archive_control.v1.CancelJobCommand.cleanup:type_name -> archive_control.v1.CleanupPolicy
+	25, // 32: archive_control.v1.ReconcileJobCommand.authoritative:type_name -> archive_control.v1.JobCursor
+	31, // 33: archive_control.v1.ReconcileJobCommand.disposition:type_name -> archive_control.v1.ReconcileDisposition
+	24, // 34: archive_control.v1.ReconcileJobCommand.reason:type_name -> archive_control.v1.ErrorDetail
+	26, // 35: archive_control.v1.ReconcileJobCommand.definition:type_name -> archive_control.v1.JobDefinition
+	32, // 36: archive_control.v1.CloseJob.final_state:type_name -> archive_control.v1.JobState
+	37, // [37:37] is the sub-list for method output_type
+	37, // [37:37] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_command_proto_init() }
@@ -1712,7 +1692,6 @@ func file_archive_control_v1_command_proto_init() {
 	file_archive_control_v1_job_proto_init()
 	file_archive_control_v1_route_proto_init()
 	file_archive_control_v1_scrub_proto_init()
-	file_archive_control_v1_versions_proto_init()
 	file_archive_control_v1_command_proto_msgTypes[0].OneofWrappers = []any{
 		(*Command_AssignJob)(nil),
 		(*Command_ExecuteStep)(nil),
@@ -1725,7 +1704,6 @@ func file_archive_control_v1_command_proto_init() {
 		(*Command_RemoveRoute)(nil),
 		(*Command_CloseJob)(nil),
 		(*Command_ScrubCopies)(nil),
-		(*Command_ExpireVersions)(nil),
 	}
 	file_archive_control_v1_command_proto_msgTypes[4].OneofWrappers = []any{
 		(*ExecuteStepCommand_Stage)(nil),

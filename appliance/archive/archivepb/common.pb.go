@@ -1201,10 +1201,6 @@ const (
 	InventoryScope_INVENTORY_SCOPE_ACTIVE_JOBS  InventoryScope = 3
 	InventoryScope_INVENTORY_SCOPE_ROUTES       InventoryScope = 4
 	InventoryScope_INVENTORY_SCOPE_STORAGE      InventoryScope = 5
-	// Only with content.versions.
-	InventoryScope_INVENTORY_SCOPE_VERSIONS InventoryScope = 6
-	// Only with content.versions.
-	InventoryScope_INVENTORY_SCOPE_ORIGINS InventoryScope = 7
 	// Torrents that use the files of another daemon.
 	InventoryScope_INVENTORY_SCOPE_SHARING InventoryScope = 8
 )
@@ -1218,8 +1214,6 @@ var (
 		3: "INVENTORY_SCOPE_ACTIVE_JOBS",
 		4: "INVENTORY_SCOPE_ROUTES",
 		5: "INVENTORY_SCOPE_STORAGE",
-		6: "INVENTORY_SCOPE_VERSIONS",
-		7: "INVENTORY_SCOPE_ORIGINS",
 		8: "INVENTORY_SCOPE_SHARING",
 	}
 	InventoryScope_value = map[string]int32{
@@ -1229,8 +1223,6 @@ var (
 		"INVENTORY_SCOPE_ACTIVE_JOBS":  3,
 		"INVENTORY_SCOPE_ROUTES":       4,
 		"INVENTORY_SCOPE_STORAGE":      5,
-		"INVENTORY_SCOPE_VERSIONS":     6,
-		"INVENTORY_SCOPE_ORIGINS":      7,
 		"INVENTORY_SCOPE_SHARING":      8,
 	}
 )
@@ -3079,17 +3071,15 @@ const file_archive_control_v1_common_proto_rawDesc = "" +
 	"\x10ActivationPolicy\x12!\n" +
 	"\x1dACTIVATION_POLICY_UNSPECIFIED\x10\x00\x12\x1b\n" +
 	"\x17ACTIVATION_POLICY_START\x10\x01\x12#\n" +
-	"\x1fACTIVATION_POLICY_LEAVE_STOPPED\x10\x02*\xa4\x02\n" +
+	"\x1fACTIVATION_POLICY_LEAVE_STOPPED\x10\x02*\xa8\x02\n" +
 	"\x0eInventoryScope\x12\x1f\n" +
 	"\x1bINVENTORY_SCOPE_UNSPECIFIED\x10\x00\x12\x1d\n" +
 	"\x19INVENTORY_SCOPE_RESOURCES\x10\x01\x12 \n" +
 	"\x1cINVENTORY_SCOPE_CONTENT_TREE\x10\x02\x12\x1f\n" +
 	"\x1bINVENTORY_SCOPE_ACTIVE_JOBS\x10\x03\x12\x1a\n" +
 	"\x16INVENTORY_SCOPE_ROUTES\x10\x04\x12\x1b\n" +
-	"\x17INVENTORY_SCOPE_STORAGE\x10\x05\x12\x1c\n" +
-	"\x18INVENTORY_SCOPE_VERSIONS\x10\x06\x12\x1b\n" +
-	"\x17INVENTORY_SCOPE_ORIGINS\x10\a\x12\x1b\n" +
-	"\x17INVENTORY_SCOPE_SHARING\x10\b*\xea\x01\n" +
+	"\x17INVENTORY_SCOPE_STORAGE\x10\x05\x12\x1b\n" +
+	"\x17INVENTORY_SCOPE_SHARING\x10\b\"\x04\b\x06\x10\x06\"\x04\b\a\x10\a*\x18INVENTORY_SCOPE_VERSIONS*\x17INVENTORY_SCOPE_ORIGINS*\xea\x01\n" +
 	"\x10InventoryPurpose\x12!\n" +
 	"\x1dINVENTORY_PURPOSE_UNSPECIFIED\x10\x00\x12\x1f\n" +
 	"\x1bINVENTORY_PURPOSE_USER_FLOW\x10\x01\x12\x1f\n" +

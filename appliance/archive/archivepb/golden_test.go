@@ -30,7 +30,7 @@ var files = []protoreflect.FileDescriptor{
 	pb.File_archive_control_v1_common_proto, pb.File_archive_control_v1_errors_proto, pb.File_archive_control_v1_envelope_proto,
 	pb.File_archive_control_v1_registration_proto, pb.File_archive_control_v1_command_proto, pb.File_archive_control_v1_job_proto,
 	pb.File_archive_control_v1_inventory_proto, pb.File_archive_control_v1_route_proto, pb.File_archive_control_v1_manifest_proto,
-	pb.File_archive_control_v1_scrub_proto, pb.File_archive_control_v1_versions_proto,
+	pb.File_archive_control_v1_scrub_proto, pb.File_archive_control_v1_backup_proto,
 }
 
 // messages calls f for every message of the schema.

@@ -24,59 +24,6 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// OutsideChange is what something other than a job has done to an entry of a copy.
-type OutsideChange int32
-
-const (
-	// Nothing is known.
-	OutsideChange_OUTSIDE_CHANGE_UNSPECIFIED OutsideChange = 0
-	// No job has written the entry.
-	OutsideChange_OUTSIDE_CHANGE_ADDED OutsideChange = 1
-	// It has other content than the last job gave it.
-	OutsideChange_OUTSIDE_CHANGE_EDITED OutsideChange = 2
-)
-
-// Enum value maps for OutsideChange.
-var (
-	OutsideChange_name = map[int32]string{
-		0: "OUTSIDE_CHANGE_UNSPECIFIED",
-		1: "OUTSIDE_CHANGE_ADDED",
-		2: "OUTSIDE_CHANGE_EDITED",
-	}
-	OutsideChange_value = map[string]int32{
-		"OUTSIDE_CHANGE_UNSPECIFIED": 0,
-		"OUTSIDE_CHANGE_ADDED":       1,
-		"OUTSIDE_CHANGE_EDITED":      2,
-	}
-)
-
-func (x OutsideChange) Enum() *OutsideChange {
-	p := new(OutsideChange)
-	*p = x
-	return p
-}
-
-func (x OutsideChange) String() string {
-	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
-}
-
-func (OutsideChange) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_inventory_proto_enumTypes[0].Descriptor()
-}
-
-func (OutsideChange) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_inventory_proto_enumTypes[0]
-}
-
-func (x OutsideChange) Number() protoreflect.EnumNumber {
-	return protoreflect.EnumNumber(x)
-}
-
-// Deprecated: Use OutsideChange.Descriptor instead.
-func (OutsideChange) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{0}
-}
-
 // Privacy is the private flag of a torrent.
 type Privacy int32
 
@@ -112,11 +59,11 @@ func (x Privacy) String() string {
 }
 
 func (Privacy) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_inventory_proto_enumTypes[1].Descriptor()
+	return file_archive_control_v1_inventory_proto_enumTypes[0].Descriptor()
 }
 
 func (Privacy) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_inventory_proto_enumTypes[1]
+	return &file_archive_control_v1_inventory_proto_enumTypes[0]
 }
 
 func (x Privacy) Number() protoreflect.EnumNumber {
@@ -125,7 +72,7 @@ func (x Privacy) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Privacy.Descriptor instead.
 func (Privacy) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{1}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{0}
 }
 
 // ReadState is how the files of a copy differ from those that a job or a scrub last read.
@@ -169,11 +116,11 @@ func (x ReadState) String() string {
 }
 
 func (ReadState) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_inventory_proto_enumTypes[2].Descriptor()
+	return file_archive_control_v1_inventory_proto_enumTypes[1].Descriptor()
 }
 
 func (ReadState) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_inventory_proto_enumTypes[2]
+	return &file_archive_control_v1_inventory_proto_enumTypes[1]
 }
 
 func (x ReadState) Number() protoreflect.EnumNumber {
@@ -182,7 +129,7 @@ func (x ReadState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ReadState.Descriptor instead.
 func (ReadState) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{2}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{1}
 }
 
 // FileEntry is one file of a resource.
@@ -238,19 +185,12 @@ type FileEntry struct {
 	LinkGroup uint32 `protobuf:"varint,24,opt,name=link_group,json=linkGroup,proto3" json:"link_group,omitempty"`
 	// What a person should know of it, at most 256 bytes; for UNCARRIED the reason.
 	Note string `protobuf:"bytes,25,opt,name=note,proto3" json:"note,omitempty"`
-	// Its bytes replaced others of the same size and mtime on purpose.
-	Accepted bool `protobuf:"varint,26,opt,name=accepted,proto3" json:"accepted,omitempty"`
-	// What the bytes of a regular file of a plain tree look like (archive 7.8); 0: not known. Control takes a value that it does not know for
-	// 0.
-	ContentClass uint32 `protobuf:"varint,27,opt,name=content_class,json=contentClass,proto3" json:"content_class,omitempty"`
 	// It is UNCARRIED because it is being written.
 	Busy bool `protobuf:"varint,28,opt,name=busy,proto3" json:"busy,omitempty"`
 	// Digest of its ACLs: empty or 16 lowercase hex digits.
 	AclDigest string `protobuf:"bytes,29,opt,name=acl_digest,json=aclDigest,proto3" json:"acl_digest,omitempty"`
 	// Digests of its other extended attributes: 16 lowercase hex digits each, without a separator.
-	XattrDigests string `protobuf:"bytes,30,opt,name=xattr_digests,json=xattrDigests,proto3" json:"xattr_digests,omitempty"`
-	// Of a folder as of a time.
-	OutsideChange OutsideChange `protobuf:"varint,70,opt,name=outside_change,json=outsideChange,proto3,enum=archive_control.v1.OutsideChange" json:"outside_change,omitempty"`
+	XattrDigests  string `protobuf:"bytes,30,opt,name=xattr_digests,json=xattrDigests,proto3" json:"xattr_digests,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -460,20 +400,6 @@ func (x *FileEntry) GetNote() string {
 	return ""
 }
 
-func (x *FileEntry) GetAccepted() bool {
-	if x != nil {
-		return x.Accepted
-	}
-	return false
-}
-
-func (x *FileEntry) GetContentClass() uint32 {
-	if x != nil {
-		return x.ContentClass
-	}
-	return 0
-}
-
 func (x *FileEntry) GetBusy() bool {
 	if x != nil {
 		return x.Busy
@@ -493,13 +419,6 @@ func (x *FileEntry) GetXattrDigests() string {
 		return x.XattrDigests
 	}
 	return ""
-}
-
-func (x *FileEntry) GetOutsideChange() OutsideChange {
-	if x != nil {
-		return x.OutsideChange
-	}
-	return OutsideChange_OUTSIDE_CHANGE_UNSPECIFIED
 }
 
 // ContentTree is the full file list of one resource.
@@ -536,17 +455,9 @@ type ContentTree struct {
 	DeletedAtLimit bool `protobuf:"varint,34,opt,name=deleted_at_limit,json=deletedAtLimit,proto3" json:"deleted_at_limit,omitempty"`
 	// Absent unless the files of a torrent are shared with other torrents or a trash.
 	Group *FileGroup `protobuf:"bytes,45,opt,name=group,proto3" json:"group,omitempty"`
-	// What a plain tree is stored on.
-	Disks *Disks `protobuf:"bytes,60,opt,name=disks,proto3" json:"disks,omitempty"`
 	// Equal for plain trees with equal entries, so that control need not fetch them again: empty or 64 lowercase hex digits. Only
 	// with content.folders.
 	EntriesSha256 string `protobuf:"bytes,61,opt,name=entries_sha256,json=entriesSha256,proto3" json:"entries_sha256,omitempty"`
-	// Of a folder as of a time: the last of the later jobs that logged neither directories nor attributes; absent if all did.
-	AttributesUnknownBefore *timestamppb.Timestamp `protobuf:"bytes,70,opt,name=attributes_unknown_before,json=attributesUnknownBefore,proto3" json:"attributes_unknown_before,omitempty"`
-	// As in ResourceSummary.
-	AttributesRevision string `protobuf:"bytes,71,opt,name=attributes_revision,json=attributesRevision,proto3" json:"attributes_revision,omitempty"`
-	// Of a folder as of a time: since when its daemon can tell the work of jobs from that of other programs; absent if it cannot.
-	RecordedSince *timestamppb.Timestamp `protobuf:"bytes,72,opt,name=recorded_since,json=recordedSince,proto3" json:"recorded_since,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -686,104 +597,11 @@ func (x *ContentTree) GetGroup() *FileGroup {
 	return nil
 }
 
-func (x *ContentTree) GetDisks() *Disks {
-	if x != nil {
-		return x.Disks
-	}
-	return nil
-}
-
 func (x *ContentTree) GetEntriesSha256() string {
 	if x != nil {
 		return x.EntriesSha256
 	}
 	return ""
-}
-
-func (x *ContentTree) GetAttributesUnknownBefore() *timestamppb.Timestamp {
-	if x != nil {
-		return x.AttributesUnknownBefore
-	}
-	return nil
-}
-
-func (x *ContentTree) GetAttributesRevision() string {
-	if x != nil {
-		return x.AttributesRevision
-	}
-	return ""
-}
-
-func (x *ContentTree) GetRecordedSince() *timestamppb.Timestamp {
-	if x != nil {
-		return x.RecordedSince
-	}
-	return nil
-}
-
-// Disks lets control tell a replaced or unmounted disk from deleted files.
-type Disks struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Changes whenever the root gets a new owner file; empty if an earlier version wrote that. At most 512 bytes.
-	RootMark string `protobuf:"bytes,1,opt,name=root_mark,json=rootMark,proto3" json:"root_mark,omitempty"`
-	// Identifies a read-only root, which has no owner file. At most 512 bytes.
-	RootFingerprint string `protobuf:"bytes,2,opt,name=root_fingerprint,json=rootFingerprint,proto3" json:"root_fingerprint,omitempty"`
-	// The mount points in the tree, as in FileEntry, and the absolute ones of the disks of its pool. At most 200, each cut
-	// to 1024 bytes.
-	Mounts        []string `protobuf:"bytes,3,rep,name=mounts,proto3" json:"mounts,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Disks) Reset() {
-	*x = Disks{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[2]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Disks) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Disks) ProtoMessage() {}
-
-func (x *Disks) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[2]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Disks.ProtoReflect.Descriptor instead.
-func (*Disks) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{2}
-}
-
-func (x *Disks) GetRootMark() string {
-	if x != nil {
-		return x.RootMark
-	}
-	return ""
-}
-
-func (x *Disks) GetRootFingerprint() string {
-	if x != nil {
-		return x.RootFingerprint
-	}
-	return ""
-}
-
-func (x *Disks) GetMounts() []string {
-	if x != nil {
-		return x.Mounts
-	}
-	return nil
 }
 
 // FileGroup says who else has the files of a torrent.
@@ -803,7 +621,7 @@ type FileGroup struct {
 
 func (x *FileGroup) Reset() {
 	*x = FileGroup{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[3]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -815,7 +633,7 @@ func (x *FileGroup) String() string {
 func (*FileGroup) ProtoMessage() {}
 
 func (x *FileGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[3]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -828,7 +646,7 @@ func (x *FileGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileGroup.ProtoReflect.Descriptor instead.
 func (*FileGroup) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{3}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *FileGroup) GetMembers() []*GroupMember {
@@ -884,7 +702,7 @@ type TorrentFacts struct {
 
 func (x *TorrentFacts) Reset() {
 	*x = TorrentFacts{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[4]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -896,7 +714,7 @@ func (x *TorrentFacts) String() string {
 func (*TorrentFacts) ProtoMessage() {}
 
 func (x *TorrentFacts) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[4]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -909,7 +727,7 @@ func (x *TorrentFacts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TorrentFacts.ProtoReflect.Descriptor instead.
 func (*TorrentFacts) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{4}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *TorrentFacts) GetMetaVersion() uint32 {
@@ -987,7 +805,7 @@ type PartfileFacts struct {
 
 func (x *PartfileFacts) Reset() {
 	*x = PartfileFacts{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[5]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -999,7 +817,7 @@ func (x *PartfileFacts) String() string {
 func (*PartfileFacts) ProtoMessage() {}
 
 func (x *PartfileFacts) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[5]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1012,7 +830,7 @@ func (x *PartfileFacts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartfileFacts.ProtoReflect.Descriptor instead.
 func (*PartfileFacts) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{5}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *PartfileFacts) GetPresent() bool {
@@ -1071,7 +889,7 @@ type ContentTotals struct {
 
 func (x *ContentTotals) Reset() {
 	*x = ContentTotals{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[6]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1083,7 +901,7 @@ func (x *ContentTotals) String() string {
 func (*ContentTotals) ProtoMessage() {}
 
 func (x *ContentTotals) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[6]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1096,7 +914,7 @@ func (x *ContentTotals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContentTotals.ProtoReflect.Descriptor instead.
 func (*ContentTotals) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{6}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ContentTotals) GetLogical() uint64 {
@@ -1203,11 +1021,6 @@ type ResourceSummary struct {
 	Unfinished bool `protobuf:"varint,53,opt,name=unfinished,proto3" json:"unfinished,omitempty"`
 	// Where to look for its files should it leave the list.
 	Footprint *Footprint `protobuf:"bytes,70,opt,name=footprint,proto3" json:"footprint,omitempty"`
-	// Of a plain tree: a hash over its shape_revision and the times of all entries. Empty or 64 lowercase hex digits. A change of times alone
-	// need not raise the inventory revision.
-	AttributesRevision string `protobuf:"bytes,71,opt,name=attributes_revision,json=attributesRevision,proto3" json:"attributes_revision,omitempty"`
-	// Of a plain tree: a hash over the RootLinks that name it. Empty or 64 lowercase hex digits. Only with content.versions.
-	LinksRevision string `protobuf:"bytes,72,opt,name=links_revision,json=linksRevision,proto3" json:"links_revision,omitempty"`
 	// A plain tree with other resources below it, whose files are no part of it.
 	HoldsTorrents bool `protobuf:"varint,73,opt,name=holds_torrents,json=holdsTorrents,proto3" json:"holds_torrents,omitempty"`
 	// The file systems other than its root's that its files lie on, at most 16.
@@ -1220,7 +1033,7 @@ type ResourceSummary struct {
 
 func (x *ResourceSummary) Reset() {
 	*x = ResourceSummary{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[7]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1232,7 +1045,7 @@ func (x *ResourceSummary) String() string {
 func (*ResourceSummary) ProtoMessage() {}
 
 func (x *ResourceSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[7]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1245,7 +1058,7 @@ func (x *ResourceSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceSummary.ProtoReflect.Descriptor instead.
 func (*ResourceSummary) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{7}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ResourceSummary) GetResource() *ResourceRef {
@@ -1451,20 +1264,6 @@ func (x *ResourceSummary) GetFootprint() *Footprint {
 	return nil
 }
 
-func (x *ResourceSummary) GetAttributesRevision() string {
-	if x != nil {
-		return x.AttributesRevision
-	}
-	return ""
-}
-
-func (x *ResourceSummary) GetLinksRevision() string {
-	if x != nil {
-		return x.LinksRevision
-	}
-	return ""
-}
-
 func (x *ResourceSummary) GetHoldsTorrents() bool {
 	if x != nil {
 		return x.HoldsTorrents
@@ -1505,7 +1304,7 @@ type Mount struct {
 
 func (x *Mount) Reset() {
 	*x = Mount{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[8]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1517,7 +1316,7 @@ func (x *Mount) String() string {
 func (*Mount) ProtoMessage() {}
 
 func (x *Mount) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[8]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1530,7 +1329,7 @@ func (x *Mount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mount.ProtoReflect.Descriptor instead.
 func (*Mount) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{8}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Mount) GetPath() string {
@@ -1585,7 +1384,7 @@ type Footprint struct {
 
 func (x *Footprint) Reset() {
 	*x = Footprint{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[9]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1597,7 +1396,7 @@ func (x *Footprint) String() string {
 func (*Footprint) ProtoMessage() {}
 
 func (x *Footprint) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[9]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1610,7 +1409,7 @@ func (x *Footprint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Footprint.ProtoReflect.Descriptor instead.
 func (*Footprint) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{9}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Footprint) GetRootId() string {
@@ -1656,7 +1455,7 @@ type Trace struct {
 
 func (x *Trace) Reset() {
 	*x = Trace{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[10]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1668,7 +1467,7 @@ func (x *Trace) String() string {
 func (*Trace) ProtoMessage() {}
 
 func (x *Trace) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[10]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1681,7 +1480,7 @@ func (x *Trace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trace.ProtoReflect.Descriptor instead.
 func (*Trace) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{10}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Trace) GetBytes() uint64 {
@@ -1720,7 +1519,7 @@ type SeedingFacts struct {
 
 func (x *SeedingFacts) Reset() {
 	*x = SeedingFacts{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[11]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1732,7 +1531,7 @@ func (x *SeedingFacts) String() string {
 func (*SeedingFacts) ProtoMessage() {}
 
 func (x *SeedingFacts) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[11]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1745,7 +1544,7 @@ func (x *SeedingFacts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedingFacts.ProtoReflect.Descriptor instead.
 func (*SeedingFacts) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{11}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SeedingFacts) GetRatio() float64 {
@@ -1809,7 +1608,7 @@ type BackendTraits struct {
 
 func (x *BackendTraits) Reset() {
 	*x = BackendTraits{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[12]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1821,7 +1620,7 @@ func (x *BackendTraits) String() string {
 func (*BackendTraits) ProtoMessage() {}
 
 func (x *BackendTraits) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[12]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1834,7 +1633,7 @@ func (x *BackendTraits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackendTraits.ProtoReflect.Descriptor instead.
 func (*BackendTraits) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{12}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *BackendTraits) GetKind() string {
@@ -1967,20 +1766,16 @@ type StorageEntry struct {
 	Publishing *Publishing `protobuf:"bytes,10,opt,name=publishing,proto3" json:"publishing,omitempty"`
 	// For a content root of a torrent client.
 	Backend *BackendTraits `protobuf:"bytes,11,opt,name=backend,proto3" json:"backend,omitempty"`
-	// For a content root, as in Disks.
-	RootMark string `protobuf:"bytes,12,opt,name=root_mark,json=rootMark,proto3" json:"root_mark,omitempty"`
 	// For a content root, its absolute path as configured, spelled as in FileEntry; at most 4096 bytes. It only serves to understand the paths
 	// that users type.
-	Path string `protobuf:"bytes,13,opt,name=path,proto3" json:"path,omitempty"`
-	// For a content root, its own mode, owner and time.
-	Directory     *DirectoryState `protobuf:"bytes,14,opt,name=directory,proto3" json:"directory,omitempty"`
+	Path          string `protobuf:"bytes,13,opt,name=path,proto3" json:"path,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StorageEntry) Reset() {
 	*x = StorageEntry{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[13]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1992,7 +1787,7 @@ func (x *StorageEntry) String() string {
 func (*StorageEntry) ProtoMessage() {}
 
 func (x *StorageEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[13]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2005,7 +1800,7 @@ func (x *StorageEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageEntry.ProtoReflect.Descriptor instead.
 func (*StorageEntry) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{13}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *StorageEntry) GetRootId() string {
@@ -2085,25 +1880,11 @@ func (x *StorageEntry) GetBackend() *BackendTraits {
 	return nil
 }
 
-func (x *StorageEntry) GetRootMark() string {
-	if x != nil {
-		return x.RootMark
-	}
-	return ""
-}
-
 func (x *StorageEntry) GetPath() string {
 	if x != nil {
 		return x.Path
 	}
 	return ""
-}
-
-func (x *StorageEntry) GetDirectory() *DirectoryState {
-	if x != nil {
-		return x.Directory
-	}
-	return nil
 }
 
 // Publishing is what becomes of ownership and links in a content root.
@@ -2139,7 +1920,7 @@ type Publishing struct {
 
 func (x *Publishing) Reset() {
 	*x = Publishing{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[14]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2151,7 +1932,7 @@ func (x *Publishing) String() string {
 func (*Publishing) ProtoMessage() {}
 
 func (x *Publishing) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[14]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2164,7 +1945,7 @@ func (x *Publishing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Publishing.ProtoReflect.Descriptor instead.
 func (*Publishing) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{14}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Publishing) GetFileMode() uint32 {
@@ -2260,7 +2041,7 @@ type InventoryQuery struct {
 	Scope InventoryScope `protobuf:"varint,2,opt,name=scope,proto3,enum=archive_control.v1.InventoryScope" json:"scope,omitempty"`
 	// Why it is asked; required.
 	Purpose InventoryPurpose `protobuf:"varint,3,opt,name=purpose,proto3,enum=archive_control.v1.InventoryPurpose" json:"purpose,omitempty"`
-	// Exactly one for CONTENT_TREE and VERSIONS, at most 1000 otherwise.
+	// Exactly one for CONTENT_TREE, at most 1000 otherwise.
 	ResourceIds []string `protobuf:"bytes,4,rep,name=resource_ids,json=resourceIds,proto3" json:"resource_ids,omitempty"`
 	// For RESOURCES only.
 	Filter *ResourceFilter `protobuf:"bytes,5,opt,name=filter,proto3" json:"filter,omitempty"`
@@ -2274,21 +2055,9 @@ type InventoryQuery struct {
 	ExpectedContentRevision string `protobuf:"bytes,9,opt,name=expected_content_revision,json=expectedContentRevision,proto3" json:"expected_content_revision,omitempty"`
 	// None, or one for each of resource_ids: what to look for on disk.
 	Footprints []*Footprint `protobuf:"bytes,50,rep,name=footprints,proto3" json:"footprints,omitempty"`
-	// For VERSIONS only: the file or directory to list, as in FileEntry; empty for the whole folder.
-	Path string `protobuf:"bytes,60,opt,name=path,proto3" json:"path,omitempty"`
 	// For STORAGE only: a content root that the client is to create in its destination, unless it has one of that ID. A later answer
 	// lists it. Only for a client that announces content.destination.
 	CreateRoot *RootRequest `protobuf:"bytes,70,opt,name=create_root,json=createRoot,proto3" json:"create_root,omitempty"`
-	// For ORIGINS only: what the client is to record. The answer then has no entries.
-	Record *OriginList `protobuf:"bytes,80,opt,name=record,proto3" json:"record,omitempty"`
-	// For STORAGE only: a folder that the client is to move to its trash first.
-	Trash *TrashRequest `protobuf:"bytes,81,opt,name=trash,proto3" json:"trash,omitempty"`
-	// For ORIGINS only: the time of each source_root; absent for the latest. Only with content.versions.
-	AsOf *timestamppb.Timestamp `protobuf:"bytes,82,opt,name=as_of,json=asOf,proto3" json:"as_of,omitempty"`
-	// For STORAGE only: a directory that the client is to change first. Only with content.versions.
-	SetDirectory *DirectoryRequest `protobuf:"bytes,83,opt,name=set_directory,json=setDirectory,proto3" json:"set_directory,omitempty"`
-	// For ORIGINS only: what the query is about instead. Only with content.versions.
-	Links *LinkRequest `protobuf:"bytes,84,opt,name=links,proto3" json:"links,omitempty"`
 	// For SHARING only: the files to look for; resource_ids are then the torrents that resemble their owner. Without it, the query
 	// asks for the marks of its one resource.
 	Search        *FileSearch `protobuf:"bytes,85,opt,name=search,proto3" json:"search,omitempty"`
@@ -2298,7 +2067,7 @@ type InventoryQuery struct {
 
 func (x *InventoryQuery) Reset() {
 	*x = InventoryQuery{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2310,7 +2079,7 @@ func (x *InventoryQuery) String() string {
 func (*InventoryQuery) ProtoMessage() {}
 
 func (x *InventoryQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2323,7 +2092,7 @@ func (x *InventoryQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryQuery.ProtoReflect.Descriptor instead.
 func (*InventoryQuery) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{15}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *InventoryQuery) GetQueryId() string {
@@ -2396,51 +2165,9 @@ func (x *InventoryQuery) GetFootprints() []*Footprint {
 	return nil
 }
 
-func (x *InventoryQuery) GetPath() string {
-	if x != nil {
-		return x.Path
-	}
-	return ""
-}
-
 func (x *InventoryQuery) GetCreateRoot() *RootRequest {
 	if x != nil {
 		return x.CreateRoot
-	}
-	return nil
-}
-
-func (x *InventoryQuery) GetRecord() *OriginList {
-	if x != nil {
-		return x.Record
-	}
-	return nil
-}
-
-func (x *InventoryQuery) GetTrash() *TrashRequest {
-	if x != nil {
-		return x.Trash
-	}
-	return nil
-}
-
-func (x *InventoryQuery) GetAsOf() *timestamppb.Timestamp {
-	if x != nil {
-		return x.AsOf
-	}
-	return nil
-}
-
-func (x *InventoryQuery) GetSetDirectory() *DirectoryRequest {
-	if x != nil {
-		return x.SetDirectory
-	}
-	return nil
-}
-
-func (x *InventoryQuery) GetLinks() *LinkRequest {
-	if x != nil {
-		return x.Links
 	}
 	return nil
 }
@@ -2465,7 +2192,7 @@ type FileSearch struct {
 
 func (x *FileSearch) Reset() {
 	*x = FileSearch{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[16]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2477,7 +2204,7 @@ func (x *FileSearch) String() string {
 func (*FileSearch) ProtoMessage() {}
 
 func (x *FileSearch) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[16]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2490,7 +2217,7 @@ func (x *FileSearch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileSearch.ProtoReflect.Descriptor instead.
 func (*FileSearch) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{16}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *FileSearch) GetMarks() []uint64 {
@@ -2522,7 +2249,7 @@ type Sharing struct {
 
 func (x *Sharing) Reset() {
 	*x = Sharing{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[17]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2534,7 +2261,7 @@ func (x *Sharing) String() string {
 func (*Sharing) ProtoMessage() {}
 
 func (x *Sharing) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[17]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2547,7 +2274,7 @@ func (x *Sharing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sharing.ProtoReflect.Descriptor instead.
 func (*Sharing) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{17}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Sharing) GetMarks() []uint64 {
@@ -2586,7 +2313,7 @@ type FileUser struct {
 
 func (x *FileUser) Reset() {
 	*x = FileUser{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[18]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2598,7 +2325,7 @@ func (x *FileUser) String() string {
 func (*FileUser) ProtoMessage() {}
 
 func (x *FileUser) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[18]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2611,7 +2338,7 @@ func (x *FileUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileUser.ProtoReflect.Descriptor instead.
 func (*FileUser) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{18}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *FileUser) GetResourceId() string {
@@ -2651,7 +2378,7 @@ type RootRequest struct {
 
 func (x *RootRequest) Reset() {
 	*x = RootRequest{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[19]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2663,7 +2390,7 @@ func (x *RootRequest) String() string {
 func (*RootRequest) ProtoMessage() {}
 
 func (x *RootRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[19]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2676,7 +2403,7 @@ func (x *RootRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RootRequest.ProtoReflect.Descriptor instead.
 func (*RootRequest) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{19}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RootRequest) GetRootId() string {
@@ -2719,7 +2446,7 @@ type ResourceFilter struct {
 
 func (x *ResourceFilter) Reset() {
 	*x = ResourceFilter{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[20]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2731,7 +2458,7 @@ func (x *ResourceFilter) String() string {
 func (*ResourceFilter) ProtoMessage() {}
 
 func (x *ResourceFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[20]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2744,7 +2471,7 @@ func (x *ResourceFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceFilter.ProtoReflect.Descriptor instead.
 func (*ResourceFilter) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{20}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ResourceFilter) GetText() string {
@@ -2816,8 +2543,6 @@ type InventoryChunk struct {
 	//	*InventoryChunk_Jobs
 	//	*InventoryChunk_Routes
 	//	*InventoryChunk_Storage
-	//	*InventoryChunk_Versions
-	//	*InventoryChunk_Origins
 	//	*InventoryChunk_Sharing
 	Content       isInventoryChunk_Content `protobuf_oneof:"content"`
 	unknownFields protoimpl.UnknownFields
@@ -2826,7 +2551,7 @@ type InventoryChunk struct {
 
 func (x *InventoryChunk) Reset() {
 	*x = InventoryChunk{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[21]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2838,7 +2563,7 @@ func (x *InventoryChunk) String() string {
 func (*InventoryChunk) ProtoMessage() {}
 
 func (x *InventoryChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[21]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2851,7 +2576,7 @@ func (x *InventoryChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryChunk.ProtoReflect.Descriptor instead.
 func (*InventoryChunk) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{21}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *InventoryChunk) GetQueryId() string {
@@ -2983,24 +2708,6 @@ func (x *InventoryChunk) GetStorage() *StorageList {
 	return nil
 }
 
-func (x *InventoryChunk) GetVersions() *VersionList {
-	if x != nil {
-		if x, ok := x.Content.(*InventoryChunk_Versions); ok {
-			return x.Versions
-		}
-	}
-	return nil
-}
-
-func (x *InventoryChunk) GetOrigins() *OriginList {
-	if x != nil {
-		if x, ok := x.Content.(*InventoryChunk_Origins); ok {
-			return x.Origins
-		}
-	}
-	return nil
-}
-
 func (x *InventoryChunk) GetSharing() *Sharing {
 	if x != nil {
 		if x, ok := x.Content.(*InventoryChunk_Sharing); ok {
@@ -3039,16 +2746,6 @@ type InventoryChunk_Storage struct {
 	Storage *StorageList `protobuf:"bytes,20,opt,name=storage,proto3,oneof"`
 }
 
-type InventoryChunk_Versions struct {
-	// For VERSIONS.
-	Versions *VersionList `protobuf:"bytes,21,opt,name=versions,proto3,oneof"`
-}
-
-type InventoryChunk_Origins struct {
-	// For ORIGINS.
-	Origins *OriginList `protobuf:"bytes,22,opt,name=origins,proto3,oneof"`
-}
-
 type InventoryChunk_Sharing struct {
 	// For SHARING.
 	Sharing *Sharing `protobuf:"bytes,23,opt,name=sharing,proto3,oneof"`
@@ -3063,10 +2760,6 @@ func (*InventoryChunk_Jobs) isInventoryChunk_Content() {}
 func (*InventoryChunk_Routes) isInventoryChunk_Content() {}
 
 func (*InventoryChunk_Storage) isInventoryChunk_Content() {}
-
-func (*InventoryChunk_Versions) isInventoryChunk_Content() {}
-
-func (*InventoryChunk_Origins) isInventoryChunk_Content() {}
 
 func (*InventoryChunk_Sharing) isInventoryChunk_Content() {}
 
@@ -3083,7 +2776,7 @@ type Unhashed struct {
 
 func (x *Unhashed) Reset() {
 	*x = Unhashed{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[22]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3095,7 +2788,7 @@ func (x *Unhashed) String() string {
 func (*Unhashed) ProtoMessage() {}
 
 func (x *Unhashed) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[22]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3108,7 +2801,7 @@ func (x *Unhashed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unhashed.ProtoReflect.Descriptor instead.
 func (*Unhashed) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{22}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Unhashed) GetCount() uint32 {
@@ -3144,7 +2837,7 @@ type UnhashedResource struct {
 
 func (x *UnhashedResource) Reset() {
 	*x = UnhashedResource{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[23]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3156,7 +2849,7 @@ func (x *UnhashedResource) String() string {
 func (*UnhashedResource) ProtoMessage() {}
 
 func (x *UnhashedResource) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[23]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3169,7 +2862,7 @@ func (x *UnhashedResource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnhashedResource.ProtoReflect.Descriptor instead.
 func (*UnhashedResource) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{23}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *UnhashedResource) GetResourceId() string {
@@ -3218,7 +2911,7 @@ type ResourceList struct {
 
 func (x *ResourceList) Reset() {
 	*x = ResourceList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[24]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3230,7 +2923,7 @@ func (x *ResourceList) String() string {
 func (*ResourceList) ProtoMessage() {}
 
 func (x *ResourceList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[24]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3243,7 +2936,7 @@ func (x *ResourceList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceList.ProtoReflect.Descriptor instead.
 func (*ResourceList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{24}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ResourceList) GetEntries() []*ResourceSummary {
@@ -3270,7 +2963,7 @@ type ContentTreePart struct {
 
 func (x *ContentTreePart) Reset() {
 	*x = ContentTreePart{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[25]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3282,7 +2975,7 @@ func (x *ContentTreePart) String() string {
 func (*ContentTreePart) ProtoMessage() {}
 
 func (x *ContentTreePart) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[25]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3295,7 +2988,7 @@ func (x *ContentTreePart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContentTreePart.ProtoReflect.Descriptor instead.
 func (*ContentTreePart) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{25}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ContentTreePart) GetHeader() *ContentTree {
@@ -3337,7 +3030,7 @@ type JobCursorList struct {
 
 func (x *JobCursorList) Reset() {
 	*x = JobCursorList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[26]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3349,7 +3042,7 @@ func (x *JobCursorList) String() string {
 func (*JobCursorList) ProtoMessage() {}
 
 func (x *JobCursorList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[26]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3362,7 +3055,7 @@ func (x *JobCursorList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobCursorList.ProtoReflect.Descriptor instead.
 func (*JobCursorList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{26}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *JobCursorList) GetEntries() []*JobCursor {
@@ -3383,7 +3076,7 @@ type RouteSnapshotList struct {
 
 func (x *RouteSnapshotList) Reset() {
 	*x = RouteSnapshotList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[27]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3395,7 +3088,7 @@ func (x *RouteSnapshotList) String() string {
 func (*RouteSnapshotList) ProtoMessage() {}
 
 func (x *RouteSnapshotList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[27]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3408,7 +3101,7 @@ func (x *RouteSnapshotList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSnapshotList.ProtoReflect.Descriptor instead.
 func (*RouteSnapshotList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{27}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RouteSnapshotList) GetEntries() []*RouteSnapshot {
@@ -3429,7 +3122,7 @@ type StorageList struct {
 
 func (x *StorageList) Reset() {
 	*x = StorageList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[28]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3441,7 +3134,7 @@ func (x *StorageList) String() string {
 func (*StorageList) ProtoMessage() {}
 
 func (x *StorageList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[28]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3454,7 +3147,7 @@ func (x *StorageList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageList.ProtoReflect.Descriptor instead.
 func (*StorageList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{28}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *StorageList) GetEntries() []*StorageEntry {
@@ -3468,7 +3161,7 @@ var File_archive_control_v1_inventory_proto protoreflect.FileDescriptor
 
 const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\n" +
-	"\"archive_control/v1/inventory.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\x1carchive_control/v1/job.proto\x1a archive_control/v1/origins.proto\x1a\x1earchive_control/v1/route.proto\x1a!archive_control/v1/versions.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xd3\b\n" +
+	"\"archive_control/v1/inventory.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\x1carchive_control/v1/job.proto\x1a\x1earchive_control/v1/route.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x83\b\n" +
 	"\tFileEntry\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\rR\x05index\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x120\n" +
@@ -3503,14 +3196,11 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\tlink_text\x18\x17 \x01(\tR\blinkText\x12\x1d\n" +
 	"\n" +
 	"link_group\x18\x18 \x01(\rR\tlinkGroup\x12\x12\n" +
-	"\x04note\x18\x19 \x01(\tR\x04note\x12\x1a\n" +
-	"\baccepted\x18\x1a \x01(\bR\baccepted\x12#\n" +
-	"\rcontent_class\x18\x1b \x01(\rR\fcontentClass\x12\x12\n" +
+	"\x04note\x18\x19 \x01(\tR\x04note\x12\x12\n" +
 	"\x04busy\x18\x1c \x01(\bR\x04busy\x12\x1d\n" +
 	"\n" +
 	"acl_digest\x18\x1d \x01(\tR\taclDigest\x12#\n" +
-	"\rxattr_digests\x18\x1e \x01(\tR\fxattrDigests\x12H\n" +
-	"\x0eoutside_change\x18F \x01(\x0e2!.archive_control.v1.OutsideChangeR\routsideChangeJ\x06\b\x84\a\x10\xe8\a\"\x9d\b\n" +
+	"\rxattr_digests\x18\x1e \x01(\tR\fxattrDigestsJ\x06\b\x84\a\x10\xe8\aJ\x04\b\x1a\x10\x1bJ\x04\b\x1b\x10\x1cJ\x04\bF\x10GR\bacceptedR\rcontent_classR\x0eoutside_change\"\xff\x06\n" +
 	"\vContentTree\x12;\n" +
 	"\bresource\x18\x01 \x01(\v2\x1f.archive_control.v1.ResourceRefR\bresource\x12)\n" +
 	"\x10content_revision\x18\x02 \x01(\tR\x0fcontentRevision\x12:\n" +
@@ -3528,16 +3218,8 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\ftouched_last\x18\f \x01(\tR\vtouchedLast\x12%\n" +
 	"\x0eshape_revision\x18\r \x01(\tR\rshapeRevision\x12(\n" +
 	"\x10deleted_at_limit\x18\" \x01(\bR\x0edeletedAtLimit\x123\n" +
-	"\x05group\x18- \x01(\v2\x1d.archive_control.v1.FileGroupR\x05group\x12/\n" +
-	"\x05disks\x18< \x01(\v2\x19.archive_control.v1.DisksR\x05disks\x12%\n" +
-	"\x0eentries_sha256\x18= \x01(\tR\rentriesSha256\x12V\n" +
-	"\x19attributes_unknown_before\x18F \x01(\v2\x1a.google.protobuf.TimestampR\x17attributesUnknownBefore\x12/\n" +
-	"\x13attributes_revision\x18G \x01(\tR\x12attributesRevision\x12A\n" +
-	"\x0erecorded_since\x18H \x01(\v2\x1a.google.protobuf.TimestampR\rrecordedSinceJ\x06\b\x84\a\x10\xe8\a\"o\n" +
-	"\x05Disks\x12\x1b\n" +
-	"\troot_mark\x18\x01 \x01(\tR\brootMark\x12)\n" +
-	"\x10root_fingerprint\x18\x02 \x01(\tR\x0frootFingerprint\x12\x16\n" +
-	"\x06mounts\x18\x03 \x03(\tR\x06mountsJ\x06\b\x84\a\x10\xe8\a\"\xd2\x01\n" +
+	"\x05group\x18- \x01(\v2\x1d.archive_control.v1.FileGroupR\x05group\x12%\n" +
+	"\x0eentries_sha256\x18= \x01(\tR\rentriesSha256J\x06\b\x84\a\x10\xe8\aJ\x04\b<\x10=J\x04\bF\x10GJ\x04\bG\x10HJ\x04\bH\x10IR\x05disksR\x19attributes_unknown_beforeR\x13attributes_revisionR\x0erecorded_since\"\xd2\x01\n" +
 	"\tFileGroup\x129\n" +
 	"\amembers\x18\x01 \x03(\v2\x1f.archive_control.v1.GroupMemberR\amembers\x12!\n" +
 	"\fmember_count\x18\x02 \x01(\rR\vmemberCount\x12\x1c\n" +
@@ -3571,7 +3253,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\tallocated\x18\x04 \x01(\x04R\tallocated\x12\x18\n" +
 	"\apadding\x18\x05 \x01(\x04R\apadding\x12\x1d\n" +
 	"\n" +
-	"file_count\x18\x06 \x01(\x04R\tfileCountJ\x06\b\x84\a\x10\xe8\a\"\xe9\v\n" +
+	"file_count\x18\x06 \x01(\x04R\tfileCountJ\x06\b\x84\a\x10\xe8\a\"\xc2\v\n" +
 	"\x0fResourceSummary\x12;\n" +
 	"\bresource\x18\x01 \x01(\v2\x1f.archive_control.v1.ResourceRefR\bresource\x12)\n" +
 	"\x10content_revision\x18\x02 \x01(\tR\x0fcontentRevision\x12#\n" +
@@ -3607,12 +3289,10 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\n" +
 	"unfinished\x185 \x01(\bR\n" +
 	"unfinished\x12;\n" +
-	"\tfootprint\x18F \x01(\v2\x1d.archive_control.v1.FootprintR\tfootprint\x12/\n" +
-	"\x13attributes_revision\x18G \x01(\tR\x12attributesRevision\x12%\n" +
-	"\x0elinks_revision\x18H \x01(\tR\rlinksRevision\x12%\n" +
+	"\tfootprint\x18F \x01(\v2\x1d.archive_control.v1.FootprintR\tfootprint\x12%\n" +
 	"\x0eholds_torrents\x18I \x01(\bR\rholdsTorrents\x121\n" +
 	"\x06mounts\x18J \x03(\v2\x19.archive_control.v1.MountR\x06mounts\x12\x19\n" +
-	"\ball_busy\x18K \x01(\bR\aallBusyJ\x06\b\x84\a\x10\xe8\a\"\x87\x01\n" +
+	"\ball_busy\x18K \x01(\bR\aallBusyJ\x06\b\x84\a\x10\xe8\aJ\x04\bG\x10HJ\x04\bH\x10IR\x13attributes_revisionR\x0elinks_revision\"\x87\x01\n" +
 	"\x05Mount\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
 	"\x06device\x18\x02 \x01(\x04R\x06device\x12\x16\n" +
@@ -3650,7 +3330,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\n" +
 	"limit_mode\x18\r \x01(\bR\tlimitMode\x12/\n" +
 	"\x13deleting_categories\x18\" \x03(\tR\x12deletingCategories\x12-\n" +
-	"\x12keeping_categories\x18# \x03(\tR\x11keepingCategoriesJ\x06\b\x84\a\x10\xe8\a\"\xff\x04\n" +
+	"\x12keeping_categories\x18# \x03(\tR\x11keepingCategoriesJ\x06\b\x84\a\x10\xe8\a\"\xc2\x04\n" +
 	"\fStorageEntry\x12\x17\n" +
 	"\aroot_id\x18\x01 \x01(\tR\x06rootId\x129\n" +
 	"\troot_kind\x18\x02 \x01(\x0e2\x1c.archive_control.v1.RootKindR\brootKind\x12\x1f\n" +
@@ -3667,10 +3347,8 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"publishing\x18\n" +
 	" \x01(\v2\x1e.archive_control.v1.PublishingR\n" +
 	"publishing\x12;\n" +
-	"\abackend\x18\v \x01(\v2!.archive_control.v1.BackendTraitsR\abackend\x12\x1b\n" +
-	"\troot_mark\x18\f \x01(\tR\brootMark\x12\x12\n" +
-	"\x04path\x18\r \x01(\tR\x04path\x12@\n" +
-	"\tdirectory\x18\x0e \x01(\v2\".archive_control.v1.DirectoryStateR\tdirectoryJ\x06\b\x84\a\x10\xe8\a\"\xc4\x03\n" +
+	"\abackend\x18\v \x01(\v2!.archive_control.v1.BackendTraitsR\abackend\x12\x12\n" +
+	"\x04path\x18\r \x01(\tR\x04pathJ\x06\b\x84\a\x10\xe8\aJ\x04\b\f\x10\rJ\x04\b\x0e\x10\x0fR\troot_markR\tdirectory\"\xc4\x03\n" +
 	"\n" +
 	"Publishing\x12\x1b\n" +
 	"\tfile_mode\x18\x01 \x01(\rR\bfileMode\x12%\n" +
@@ -3691,7 +3369,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	" \x01(\v2\x1a.google.protobuf.TimestampR\tlastMtime\x12\x1d\n" +
 	"\n" +
 	"keeps_acls\x18\v \x01(\bR\tkeepsAcls\x12!\n" +
-	"\fkeeps_xattrs\x18\f \x01(\bR\vkeepsXattrsJ\x06\b\x84\a\x10\xe8\a\"\xa1\a\n" +
+	"\fkeeps_xattrs\x18\f \x01(\bR\vkeepsXattrsJ\x06\b\x84\a\x10\xe8\a\"\xc0\x05\n" +
 	"\x0eInventoryQuery\x12\x19\n" +
 	"\bquery_id\x18\x01 \x01(\tR\aqueryId\x128\n" +
 	"\x05scope\x18\x02 \x01(\x0e2\".archive_control.v1.InventoryScopeR\x05scope\x12>\n" +
@@ -3705,16 +3383,10 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\x19expected_content_revision\x18\t \x01(\tR\x17expectedContentRevision\x12=\n" +
 	"\n" +
 	"footprints\x182 \x03(\v2\x1d.archive_control.v1.FootprintR\n" +
-	"footprints\x12\x12\n" +
-	"\x04path\x18< \x01(\tR\x04path\x12@\n" +
+	"footprints\x12@\n" +
 	"\vcreate_root\x18F \x01(\v2\x1f.archive_control.v1.RootRequestR\n" +
 	"createRoot\x126\n" +
-	"\x06record\x18P \x01(\v2\x1e.archive_control.v1.OriginListR\x06record\x126\n" +
-	"\x05trash\x18Q \x01(\v2 .archive_control.v1.TrashRequestR\x05trash\x12/\n" +
-	"\x05as_of\x18R \x01(\v2\x1a.google.protobuf.TimestampR\x04asOf\x12I\n" +
-	"\rset_directory\x18S \x01(\v2$.archive_control.v1.DirectoryRequestR\fsetDirectory\x125\n" +
-	"\x05links\x18T \x01(\v2\x1f.archive_control.v1.LinkRequestR\x05links\x126\n" +
-	"\x06search\x18U \x01(\v2\x1e.archive_control.v1.FileSearchR\x06searchJ\x06\b\x84\a\x10\xe8\a\"F\n" +
+	"\x06search\x18U \x01(\v2\x1e.archive_control.v1.FileSearchR\x06searchJ\x06\b\x84\a\x10\xe8\aJ\x04\b<\x10=J\x04\bP\x10QJ\x04\bQ\x10RJ\x04\bR\x10SJ\x04\bS\x10TJ\x04\bT\x10UR\x04pathR\x06recordR\x05trashR\x05as_ofR\rset_directoryR\x05links\"F\n" +
 	"\n" +
 	"FileSearch\x12\x14\n" +
 	"\x05marks\x18\x01 \x03(\x04R\x05marks\x12\x1a\n" +
@@ -3739,7 +3411,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"categories\x128\n" +
 	"\x06states\x18\x03 \x03(\x0e2 .archive_control.v1.BackendStateR\x06states\x12(\n" +
 	"\x10content_root_ids\x18\x04 \x03(\tR\x0econtentRootIds\x12@\n" +
-	"\bidentity\x18\x05 \x01(\v2$.archive_control.v1.ResourceIdentityR\bidentityJ\x06\b\x84\a\x10\xe8\a\"\xc2\a\n" +
+	"\bidentity\x18\x05 \x01(\v2$.archive_control.v1.ResourceIdentityR\bidentityJ\x06\b\x84\a\x10\xe8\a\"\xe6\x06\n" +
 	"\x0eInventoryChunk\x12\x19\n" +
 	"\bquery_id\x18\x01 \x01(\tR\aqueryId\x12\x1d\n" +
 	"\n" +
@@ -3761,11 +3433,9 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\fcontent_tree\x18\x11 \x01(\v2#.archive_control.v1.ContentTreePartH\x00R\vcontentTree\x127\n" +
 	"\x04jobs\x18\x12 \x01(\v2!.archive_control.v1.JobCursorListH\x00R\x04jobs\x12?\n" +
 	"\x06routes\x18\x13 \x01(\v2%.archive_control.v1.RouteSnapshotListH\x00R\x06routes\x12;\n" +
-	"\astorage\x18\x14 \x01(\v2\x1f.archive_control.v1.StorageListH\x00R\astorage\x12=\n" +
-	"\bversions\x18\x15 \x01(\v2\x1f.archive_control.v1.VersionListH\x00R\bversions\x12:\n" +
-	"\aorigins\x18\x16 \x01(\v2\x1e.archive_control.v1.OriginListH\x00R\aorigins\x127\n" +
+	"\astorage\x18\x14 \x01(\v2\x1f.archive_control.v1.StorageListH\x00R\astorage\x127\n" +
 	"\asharing\x18\x17 \x01(\v2\x1b.archive_control.v1.SharingH\x00R\asharingB\t\n" +
-	"\acontentJ\x06\b\x84\a\x10\xe8\a\"l\n" +
+	"\acontentJ\x06\b\x84\a\x10\xe8\aJ\x04\b\x15\x10\x16J\x04\b\x16\x10\x17R\bversionsR\aorigins\"l\n" +
 	"\bUnhashed\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\rR\x05count\x12B\n" +
 	"\tresources\x18\x02 \x03(\v2$.archive_control.v1.UnhashedResourceR\tresourcesJ\x06\b\x84\a\x10\xe8\a\"\xbf\x01\n" +
@@ -3788,11 +3458,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\x11RouteSnapshotList\x12;\n" +
 	"\aentries\x18\x01 \x03(\v2!.archive_control.v1.RouteSnapshotR\aentriesJ\x06\b\x84\a\x10\xe8\a\"Q\n" +
 	"\vStorageList\x12:\n" +
-	"\aentries\x18\x01 \x03(\v2 .archive_control.v1.StorageEntryR\aentriesJ\x06\b\x84\a\x10\xe8\a*d\n" +
-	"\rOutsideChange\x12\x1e\n" +
-	"\x1aOUTSIDE_CHANGE_UNSPECIFIED\x10\x00\x12\x18\n" +
-	"\x14OUTSIDE_CHANGE_ADDED\x10\x01\x12\x19\n" +
-	"\x15OUTSIDE_CHANGE_EDITED\x10\x02*K\n" +
+	"\aentries\x18\x01 \x03(\v2 .archive_control.v1.StorageEntryR\aentriesJ\x06\b\x84\a\x10\xe8\a*K\n" +
 	"\aPrivacy\x12\x17\n" +
 	"\x13PRIVACY_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0ePRIVACY_PUBLIC\x10\x01\x12\x13\n" +
@@ -3815,142 +3481,122 @@ func file_archive_control_v1_inventory_proto_rawDescGZIP() []byte {
 	return file_archive_control_v1_inventory_proto_rawDescData
 }
 
-var file_archive_control_v1_inventory_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_archive_control_v1_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
+var file_archive_control_v1_inventory_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_archive_control_v1_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_archive_control_v1_inventory_proto_goTypes = []any{
-	(OutsideChange)(0),            // 0: archive_control.v1.OutsideChange
-	(Privacy)(0),                  // 1: archive_control.v1.Privacy
-	(ReadState)(0),                // 2: archive_control.v1.ReadState
-	(*FileEntry)(nil),             // 3: archive_control.v1.FileEntry
-	(*ContentTree)(nil),           // 4: archive_control.v1.ContentTree
-	(*Disks)(nil),                 // 5: archive_control.v1.Disks
-	(*FileGroup)(nil),             // 6: archive_control.v1.FileGroup
-	(*TorrentFacts)(nil),          // 7: archive_control.v1.TorrentFacts
-	(*PartfileFacts)(nil),         // 8: archive_control.v1.PartfileFacts
-	(*ContentTotals)(nil),         // 9: archive_control.v1.ContentTotals
-	(*ResourceSummary)(nil),       // 10: archive_control.v1.ResourceSummary
-	(*Mount)(nil),                 // 11: archive_control.v1.Mount
-	(*Footprint)(nil),             // 12: archive_control.v1.Footprint
-	(*Trace)(nil),                 // 13: archive_control.v1.Trace
-	(*SeedingFacts)(nil),          // 14: archive_control.v1.SeedingFacts
-	(*BackendTraits)(nil),         // 15: archive_control.v1.BackendTraits
-	(*StorageEntry)(nil),          // 16: archive_control.v1.StorageEntry
-	(*Publishing)(nil),            // 17: archive_control.v1.Publishing
-	(*InventoryQuery)(nil),        // 18: archive_control.v1.InventoryQuery
-	(*FileSearch)(nil),            // 19: archive_control.v1.FileSearch
-	(*Sharing)(nil),               // 20: archive_control.v1.Sharing
-	(*FileUser)(nil),              // 21: archive_control.v1.FileUser
-	(*RootRequest)(nil),           // 22: archive_control.v1.RootRequest
-	(*ResourceFilter)(nil),        // 23: archive_control.v1.ResourceFilter
-	(*InventoryChunk)(nil),        // 24: archive_control.v1.InventoryChunk
-	(*Unhashed)(nil),              // 25: archive_control.v1.Unhashed
-	(*UnhashedResource)(nil),      // 26: archive_control.v1.UnhashedResource
-	(*ResourceList)(nil),          // 27: archive_control.v1.ResourceList
-	(*ContentTreePart)(nil),       // 28: archive_control.v1.ContentTreePart
-	(*JobCursorList)(nil),         // 29: archive_control.v1.JobCursorList
-	(*RouteSnapshotList)(nil),     // 30: archive_control.v1.RouteSnapshotList
-	(*StorageList)(nil),           // 31: archive_control.v1.StorageList
-	(FileKind)(0),                 // 32: archive_control.v1.FileKind
-	(*timestamppb.Timestamp)(nil), // 33: google.protobuf.Timestamp
-	(DiskPresence)(0),             // 34: archive_control.v1.DiskPresence
-	(*Ownership)(nil),             // 35: archive_control.v1.Ownership
-	(*ResourceRef)(nil),           // 36: archive_control.v1.ResourceRef
-	(BackendState)(0),             // 37: archive_control.v1.BackendState
-	(*GroupMember)(nil),           // 38: archive_control.v1.GroupMember
-	(*IndexSet)(nil),              // 39: archive_control.v1.IndexSet
-	(*ShareLimits)(nil),           // 40: archive_control.v1.ShareLimits
-	(Reread)(0),                   // 41: archive_control.v1.Reread
-	(RootKind)(0),                 // 42: archive_control.v1.RootKind
-	(*FilesystemProfile)(nil),     // 43: archive_control.v1.FilesystemProfile
-	(*ErrorDetail)(nil),           // 44: archive_control.v1.ErrorDetail
-	(*DirectoryState)(nil),        // 45: archive_control.v1.DirectoryState
-	(InventoryScope)(0),           // 46: archive_control.v1.InventoryScope
-	(InventoryPurpose)(0),         // 47: archive_control.v1.InventoryPurpose
-	(*OriginList)(nil),            // 48: archive_control.v1.OriginList
-	(*TrashRequest)(nil),          // 49: archive_control.v1.TrashRequest
-	(*DirectoryRequest)(nil),      // 50: archive_control.v1.DirectoryRequest
-	(*LinkRequest)(nil),           // 51: archive_control.v1.LinkRequest
-	(*ResourceIdentity)(nil),      // 52: archive_control.v1.ResourceIdentity
-	(*VersionList)(nil),           // 53: archive_control.v1.VersionList
-	(*JobCursor)(nil),             // 54: archive_control.v1.JobCursor
-	(*RouteSnapshot)(nil),         // 55: archive_control.v1.RouteSnapshot
+	(Privacy)(0),                  // 0: archive_control.v1.Privacy
+	(ReadState)(0),                // 1: archive_control.v1.ReadState
+	(*FileEntry)(nil),             // 2: archive_control.v1.FileEntry
+	(*ContentTree)(nil),           // 3: archive_control.v1.ContentTree
+	(*FileGroup)(nil),             // 4: archive_control.v1.FileGroup
+	(*TorrentFacts)(nil),          // 5: archive_control.v1.TorrentFacts
+	(*PartfileFacts)(nil),         // 6: archive_control.v1.PartfileFacts
+	(*ContentTotals)(nil),         // 7: archive_control.v1.ContentTotals
+	(*ResourceSummary)(nil),       // 8: archive_control.v1.ResourceSummary
+	(*Mount)(nil),                 // 9: archive_control.v1.Mount
+	(*Footprint)(nil),             // 10: archive_control.v1.Footprint
+	(*Trace)(nil),                 // 11: archive_control.v1.Trace
+	(*SeedingFacts)(nil),          // 12: archive_control.v1.SeedingFacts
+	(*BackendTraits)(nil),         // 13: archive_control.v1.BackendTraits
+	(*StorageEntry)(nil),          // 14: archive_control.v1.StorageEntry
+	(*Publishing)(nil),            // 15: archive_control.v1.Publishing
+	(*InventoryQuery)(nil),        // 16: archive_control.v1.InventoryQuery
+	(*FileSearch)(nil),            // 17: archive_control.v1.FileSearch
+	(*Sharing)(nil),               // 18: archive_control.v1.Sharing
+	(*FileUser)(nil),              // 19: archive_control.v1.FileUser
+	(*RootRequest)(nil),           // 20: archive_control.v1.RootRequest
+	(*ResourceFilter)(nil),        // 21: archive_control.v1.ResourceFilter
+	(*InventoryChunk)(nil),        // 22: archive_control.v1.InventoryChunk
+	(*Unhashed)(nil),              // 23: archive_control.v1.Unhashed
+	(*UnhashedResource)(nil),      // 24: archive_control.v1.UnhashedResource
+	(*ResourceList)(nil),          // 25: archive_control.v1.ResourceList
+	(*ContentTreePart)(nil),       // 26: archive_control.v1.ContentTreePart
+	(*JobCursorList)(nil),         // 27: archive_control.v1.JobCursorList
+	(*RouteSnapshotList)(nil),     // 28: archive_control.v1.RouteSnapshotList
+	(*StorageList)(nil),           // 29: archive_control.v1.StorageList
+	(FileKind)(0),                 // 30: archive_control.v1.FileKind
+	(*timestamppb.Timestamp)(nil), // 31: google.protobuf.Timestamp
+	(DiskPresence)(0),             // 32: archive_control.v1.DiskPresence
+	(*Ownership)(nil),             // 33: archive_control.v1.Ownership
+	(*ResourceRef)(nil),           // 34: archive_control.v1.ResourceRef
+	(BackendState)(0),             // 35: archive_control.v1.BackendState
+	(*GroupMember)(nil),           // 36: archive_control.v1.GroupMember
+	(*IndexSet)(nil),              // 37: archive_control.v1.IndexSet
+	(*ShareLimits)(nil),           // 38: archive_control.v1.ShareLimits
+	(Reread)(0),                   // 39: archive_control.v1.Reread
+	(RootKind)(0),                 // 40: archive_control.v1.RootKind
+	(*FilesystemProfile)(nil),     // 41: archive_control.v1.FilesystemProfile
+	(*ErrorDetail)(nil),           // 42: archive_control.v1.ErrorDetail
+	(InventoryScope)(0),           // 43: archive_control.v1.InventoryScope
+	(InventoryPurpose)(0),         // 44: archive_control.v1.InventoryPurpose
+	(*ResourceIdentity)(nil),      // 45: archive_control.v1.ResourceIdentity
+	(*JobCursor)(nil),             // 46: archive_control.v1.JobCursor
+	(*RouteSnapshot)(nil),         // 47: archive_control.v1.RouteSnapshot
 }
 var file_archive_control_v1_inventory_proto_depIdxs = []int32{
-	32, // 0: archive_control.v1.FileEntry.kind:type_name -> archive_control.v1.FileKind
-	33, // 1: archive_control.v1.FileEntry.mtime:type_name -> google.protobuf.Timestamp
-	34, // 2: archive_control.v1.FileEntry.present:type_name -> archive_control.v1.DiskPresence
-	35, // 3: archive_control.v1.FileEntry.ownership:type_name -> archive_control.v1.Ownership
-	0,  // 4: archive_control.v1.FileEntry.outside_change:type_name -> archive_control.v1.OutsideChange
-	36, // 5: archive_control.v1.ContentTree.resource:type_name -> archive_control.v1.ResourceRef
-	7,  // 6: archive_control.v1.ContentTree.torrent:type_name -> archive_control.v1.TorrentFacts
-	3,  // 7: archive_control.v1.ContentTree.files:type_name -> archive_control.v1.FileEntry
-	8,  // 8: archive_control.v1.ContentTree.partfile:type_name -> archive_control.v1.PartfileFacts
-	9,  // 9: archive_control.v1.ContentTree.totals:type_name -> archive_control.v1.ContentTotals
-	37, // 10: archive_control.v1.ContentTree.backend_state:type_name -> archive_control.v1.BackendState
-	6,  // 11: archive_control.v1.ContentTree.group:type_name -> archive_control.v1.FileGroup
-	5,  // 12: archive_control.v1.ContentTree.disks:type_name -> archive_control.v1.Disks
-	33, // 13: archive_control.v1.ContentTree.attributes_unknown_before:type_name -> google.protobuf.Timestamp
-	33, // 14: archive_control.v1.ContentTree.recorded_since:type_name -> google.protobuf.Timestamp
-	38, // 15: archive_control.v1.FileGroup.members:type_name -> archive_control.v1.GroupMember
-	39, // 16: archive_control.v1.FileGroup.linked_inside:type_name -> archive_control.v1.IndexSet
-	36, // 17: archive_control.v1.ResourceSummary.resource:type_name -> archive_control.v1.ResourceRef
-	37, // 18: archive_control.v1.ResourceSummary.backend_state:type_name -> archive_control.v1.BackendState
-	33, // 19: archive_control.v1.ResourceSummary.added_at:type_name -> google.protobuf.Timestamp
-	40, // 20: archive_control.v1.ResourceSummary.share_limits:type_name -> archive_control.v1.ShareLimits
-	14, // 21: archive_control.v1.ResourceSummary.seeding:type_name -> archive_control.v1.SeedingFacts
-	2,  // 22: archive_control.v1.ResourceSummary.read_state:type_name -> archive_control.v1.ReadState
-	33, // 23: archive_control.v1.ResourceSummary.newest_mtime:type_name -> google.protobuf.Timestamp
-	1,  // 24: archive_control.v1.ResourceSummary.privacy:type_name -> archive_control.v1.Privacy
-	39, // 25: archive_control.v1.ResourceSummary.selection:type_name -> archive_control.v1.IndexSet
-	12, // 26: archive_control.v1.ResourceSummary.footprint:type_name -> archive_control.v1.Footprint
-	11, // 27: archive_control.v1.ResourceSummary.mounts:type_name -> archive_control.v1.Mount
-	41, // 28: archive_control.v1.BackendTraits.rereads:type_name -> archive_control.v1.Reread
-	41, // 29: archive_control.v1.BackendTraits.rereads_partial:type_name -> archive_control.v1.Reread
-	42, // 30: archive_control.v1.StorageEntry.root_kind:type_name -> archive_control.v1.RootKind
-	43, // 31: archive_control.v1.StorageEntry.profile:type_name -> archive_control.v1.FilesystemProfile
-	44, // 32: archive_control.v1.StorageEntry.error:type_name -> archive_control.v1.ErrorDetail
-	17, // 33: archive_control.v1.StorageEntry.publishing:type_name -> archive_control.v1.Publishing
-	15, // 34: archive_control.v1.StorageEntry.backend:type_name -> archive_control.v1.BackendTraits
-	45, // 35: archive_control.v1.StorageEntry.directory:type_name -> archive_control.v1.DirectoryState
-	33, // 36: archive_control.v1.Publishing.first_mtime:type_name -> google.protobuf.Timestamp
-	33, // 37: archive_control.v1.Publishing.last_mtime:type_name -> google.protobuf.Timestamp
-	46, // 38: archive_control.v1.InventoryQuery.scope:type_name -> archive_control.v1.InventoryScope
-	47, // 39: archive_control.v1.InventoryQuery.purpose:type_name -> archive_control.v1.InventoryPurpose
-	23, // 40: archive_control.v1.InventoryQuery.filter:type_name -> archive_control.v1.ResourceFilter
-	12, // 41: archive_control.v1.InventoryQuery.footprints:type_name -> archive_control.v1.Footprint
-	22, // 42: archive_control.v1.InventoryQuery.create_root:type_name -> archive_control.v1.RootRequest
-	48, // 43: archive_control.v1.InventoryQuery.record:type_name -> archive_control.v1.OriginList
-	49, // 44: archive_control.v1.InventoryQuery.trash:type_name -> archive_control.v1.TrashRequest
-	33, // 45: archive_control.v1.InventoryQuery.as_of:type_name -> google.protobuf.Timestamp
-	50, // 46: archive_control.v1.InventoryQuery.set_directory:type_name -> archive_control.v1.DirectoryRequest
-	51, // 47: archive_control.v1.InventoryQuery.links:type_name -> archive_control.v1.LinkRequest
-	19, // 48: archive_control.v1.InventoryQuery.search:type_name -> archive_control.v1.FileSearch
-	21, // 49: archive_control.v1.Sharing.users:type_name -> archive_control.v1.FileUser
-	37, // 50: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
-	52, // 51: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
-	44, // 52: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
-	25, // 53: archive_control.v1.InventoryChunk.unhashed:type_name -> archive_control.v1.Unhashed
-	13, // 54: archive_control.v1.InventoryChunk.traces:type_name -> archive_control.v1.Trace
-	27, // 55: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
-	28, // 56: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
-	29, // 57: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
-	30, // 58: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
-	31, // 59: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
-	53, // 60: archive_control.v1.InventoryChunk.versions:type_name -> archive_control.v1.VersionList
-	48, // 61: archive_control.v1.InventoryChunk.origins:type_name -> archive_control.v1.OriginList
-	20, // 62: archive_control.v1.InventoryChunk.sharing:type_name -> archive_control.v1.Sharing
-	26, // 63: archive_control.v1.Unhashed.resources:type_name -> archive_control.v1.UnhashedResource
-	10, // 64: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
-	4,  // 65: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
-	3,  // 66: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
-	54, // 67: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
-	55, // 68: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
-	16, // 69: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
-	70, // [70:70] is the sub-list for method output_type
-	70, // [70:70] is the sub-list for method input_type
-	70, // [70:70] is the sub-list for extension type_name
-	70, // [70:70] is the sub-list for extension extendee
-	0,  // [0:70] is the sub-list for field type_name
+	30, // 0: archive_control.v1.FileEntry.kind:type_name -> archive_control.v1.FileKind
+	31, // 1: archive_control.v1.FileEntry.mtime:type_name -> google.protobuf.Timestamp
+	32, // 2: archive_control.v1.FileEntry.present:type_name -> archive_control.v1.DiskPresence
+	33, // 3: archive_control.v1.FileEntry.ownership:type_name -> archive_control.v1.Ownership
+	34, // 4: archive_control.v1.ContentTree.resource:type_name -> archive_control.v1.ResourceRef
+	5,  // 5: archive_control.v1.ContentTree.torrent:type_name -> archive_control.v1.TorrentFacts
+	2,  // 6: archive_control.v1.ContentTree.files:type_name -> archive_control.v1.FileEntry
+	6,  // 7: archive_control.v1.ContentTree.partfile:type_name -> archive_control.v1.PartfileFacts
+	7,  // 8: archive_control.v1.ContentTree.totals:type_name -> archive_control.v1.ContentTotals
+	35, // 9: archive_control.v1.ContentTree.backend_state:type_name -> archive_control.v1.BackendState
+	4,  // 10: archive_control.v1.ContentTree.group:type_name -> archive_control.v1.FileGroup
+	36, // 11: archive_control.v1.FileGroup.members:type_name -> archive_control.v1.GroupMember
+	37, // 12: archive_control.v1.FileGroup.linked_inside:type_name -> archive_control.v1.IndexSet
+	34, // 13: archive_control.v1.ResourceSummary.resource:type_name -> archive_control.v1.ResourceRef
+	35, // 14: archive_control.v1.ResourceSummary.backend_state:type_name -> archive_control.v1.BackendState
+	31, // 15: archive_control.v1.ResourceSummary.added_at:type_name -> google.protobuf.Timestamp
+	38, // 16: archive_control.v1.ResourceSummary.share_limits:type_name -> archive_control.v1.ShareLimits
+	12, // 17: archive_control.v1.ResourceSummary.seeding:type_name -> archive_control.v1.SeedingFacts
+	1,  // 18: archive_control.v1.ResourceSummary.read_state:type_name -> archive_control.v1.ReadState
+	31, // 19: archive_control.v1.ResourceSummary.newest_mtime:type_name -> google.protobuf.Timestamp
+	0,  // 20: archive_control.v1.ResourceSummary.privacy:type_name -> archive_control.v1.Privacy
+	37, // 21: archive_control.v1.ResourceSummary.selection:type_name -> archive_control.v1.IndexSet
+	10, // 22: archive_control.v1.ResourceSummary.footprint:type_name -> archive_control.v1.Footprint
+	9,  // 23: archive_control.v1.ResourceSummary.mounts:type_name -> archive_control.v1.Mount
+	39, // 24: archive_control.v1.BackendTraits.rereads:type_name -> archive_control.v1.Reread
+	39, // 25: archive_control.v1.BackendTraits.rereads_partial:type_name -> archive_control.v1.Reread
+	40, // 26: archive_control.v1.StorageEntry.root_kind:type_name -> archive_control.v1.RootKind
+	41, // 27: archive_control.v1.StorageEntry.profile:type_name -> archive_control.v1.FilesystemProfile
+	42, // 28: archive_control.v1.StorageEntry.error:type_name -> archive_control.v1.ErrorDetail
+	15, // 29: archive_control.v1.StorageEntry.publishing:type_name -> archive_control.v1.Publishing
+	13, // 30: archive_control.v1.StorageEntry.backend:type_name -> archive_control.v1.BackendTraits
+	31, // 31: archive_control.v1.Publishing.first_mtime:type_name -> google.protobuf.Timestamp
+	31, // 32: archive_control.v1.Publishing.last_mtime:type_name -> google.protobuf.Timestamp
+	43, // 33: archive_control.v1.InventoryQuery.scope:type_name -> archive_control.v1.InventoryScope
+	44, // 34: archive_control.v1.InventoryQuery.purpose:type_name -> archive_control.v1.InventoryPurpose
+	21, // 35: archive_control.v1.InventoryQuery.filter:type_name -> archive_control.v1.ResourceFilter
+	10, // 36: archive_control.v1.InventoryQuery.footprints:type_name -> archive_control.v1.Footprint
+	20, // 37: archive_control.v1.InventoryQuery.create_root:type_name -> archive_control.v1.RootRequest
+	17, // 38: archive_control.v1.InventoryQuery.search:type_name -> archive_control.v1.FileSearch
+	19, // 39: archive_control.v1.Sharing.users:type_name -> archive_control.v1.FileUser
+	35, // 40: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
+	45, // 41: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
+	42, // 42: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
+	23, // 43: archive_control.v1.InventoryChunk.unhashed:type_name -> archive_control.v1.Unhashed
+	11, // 44: archive_control.v1.InventoryChunk.traces:type_name -> archive_control.v1.Trace
+	25, // 45: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
+	26, // 46: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
+	27, // 47: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
+	28, // 48: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
+	29, // 49: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
+	18, // 50: archive_control.v1.InventoryChunk.sharing:type_name -> archive_control.v1.Sharing
+	24, // 51: archive_control.v1.Unhashed.resources:type_name -> archive_control.v1.UnhashedResource
+	8,  // 52: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
+	3,  // 53: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
+	2,  // 54: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
+	46, // 55: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
+	47, // 56: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
+	14, // 57: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
+	58, // [58:58] is the sub-list for method output_type
+	58, // [58:58] is the sub-list for method input_type
+	58, // [58:58] is the sub-list for extension type_name
+	58, // [58:58] is the sub-list for extension extendee
+	0,  // [0:58] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_inventory_proto_init() }
@@ -3961,17 +3607,13 @@ func file_archive_control_v1_inventory_proto_init() {
 	file_archive_control_v1_common_proto_init()
 	file_archive_control_v1_errors_proto_init()
 	file_archive_control_v1_job_proto_init()
-	file_archive_control_v1_origins_proto_init()
 	file_archive_control_v1_route_proto_init()
-	file_archive_control_v1_versions_proto_init()
-	file_archive_control_v1_inventory_proto_msgTypes[21].OneofWrappers = []any{
+	file_archive_control_v1_inventory_proto_msgTypes[20].OneofWrappers = []any{
 		(*InventoryChunk_Resources)(nil),
 		(*InventoryChunk_ContentTree)(nil),
 		(*InventoryChunk_Jobs)(nil),
 		(*InventoryChunk_Routes)(nil),
 		(*InventoryChunk_Storage)(nil),
-		(*InventoryChunk_Versions)(nil),
-		(*InventoryChunk_Origins)(nil),
 		(*InventoryChunk_Sharing)(nil),
 	}
 	type x struct{}
@@ -3979,8 +3621,8 @@ func file_archive_control_v1_inventory_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_archive_control_v1_inventory_proto_rawDesc), len(file_archive_control_v1_inventory_proto_rawDesc)),
-			NumEnums:      3,
-			NumMessages:   29,
+			NumEnums:      2,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

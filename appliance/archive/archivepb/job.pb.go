@@ -209,15 +209,14 @@ type TreePlan struct {
 	// Only for an EVICT that gives up empty directories: control's digest of the directories of the copy, which it compares
 	// before PURGE. 64 lowercase hex digits, or empty.
 	KeptDirectoriesSha256 string `protobuf:"bytes,4,opt,name=kept_directories_sha256,json=keptDirectoriesSha256,proto3" json:"kept_directories_sha256,omitempty"`
-	// A TRANSFER of a folder that is in use: it goes by the trees of its preview, omits the requested files that have changed since,
-	// and ignores changes of other files. This and the following fields need content.folders.
+	// A policy's TRANSFER of a folder, which may be in use: STAGE copies the files that were written last, and ignores changes of files
+	// that are not requested. This and the next field need content.folders.
 	Live bool `protobuf:"varint,60,opt,name=live,proto3" json:"live,omitempty"`
 	// Directories of the source that all_directories does not include, with all below them.
 	IgnoredDirectories *IndexSet `protobuf:"bytes,61,opt,name=ignored_directories,json=ignoredDirectories,proto3" json:"ignored_directories,omitempty"`
-	// Makes an ADOPT give the folder this name, in the same directory, instead of reading it. One path component.
+	// Ignored. Stored definitions may have it, and their digests cover it.
 	RenameTo string `protobuf:"bytes,62,opt,name=rename_to,json=renameTo,proto3" json:"rename_to,omitempty"`
-	// The directory above the part of a folder that a TRANSFER restores, as in FileEntry. It and those above it keep their own mode and owner
-	// if the target has them.
+	// Likewise.
 	OuterDirectory string `protobuf:"bytes,70,opt,name=outer_directory,json=outerDirectory,proto3" json:"outer_directory,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -1520,7 +1519,7 @@ type StageEvidence struct {
 	Methods map[string]uint32 `protobuf:"bytes,7,rep,name=methods,proto3" json:"methods,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// Revision of the content that was staged: 64 lowercase hex digits.
 	ContentRevision string `protobuf:"bytes,8,opt,name=content_revision,json=contentRevision,proto3" json:"content_revision,omitempty"`
-	// Requested files that a live job has omitted.
+	// Ignored. Stored events may have it.
 	OmittedFiles  uint32 `protobuf:"varint,60,opt,name=omitted_files,json=omittedFiles,proto3" json:"omitted_files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

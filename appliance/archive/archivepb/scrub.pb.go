@@ -250,12 +250,8 @@ type CopyReport struct {
 	Problem string `protobuf:"bytes,11,opt,name=problem,proto3" json:"problem,omitempty"`
 	// The last change_id of the resource that a reading has ended.
 	SettledChangeId uint64 `protobuf:"varint,22,opt,name=settled_change_id,json=settledChangeId,proto3" json:"settled_change_id,omitempty"`
-	// Old versions in the trash that do not have the digest of their log, or cannot be read.
-	CorruptVersionCount uint32 `protobuf:"varint,30,opt,name=corrupt_version_count,json=corruptVersionCount,proto3" json:"corrupt_version_count,omitempty"`
-	// The absolute path of the first of those, at most 1024 bytes.
-	CorruptVersion string `protobuf:"bytes,31,opt,name=corrupt_version,json=corruptVersion,proto3" json:"corrupt_version,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *CopyReport) Reset() {
@@ -370,20 +366,6 @@ func (x *CopyReport) GetSettledChangeId() uint64 {
 		return x.SettledChangeId
 	}
 	return 0
-}
-
-func (x *CopyReport) GetCorruptVersionCount() uint32 {
-	if x != nil {
-		return x.CorruptVersionCount
-	}
-	return 0
-}
-
-func (x *CopyReport) GetCorruptVersion() string {
-	if x != nil {
-		return x.CorruptVersion
-	}
-	return ""
 }
 
 // FileFinding is a file that is not as it was recorded.
@@ -641,10 +623,7 @@ type ScrubCopies struct {
 	ResourceIds []string `protobuf:"bytes,1,rep,name=resource_ids,json=resourceIds,proto3" json:"resource_ids,omitempty"`
 	// Also outside the hours of scrubs.
 	AtOnce bool `protobuf:"varint,2,opt,name=at_once,json=atOnce,proto3" json:"at_once,omitempty"`
-	// Files of a plain tree that have found_sha256, while a copy has sha256 under the same size and mtime. At most 200. This and the next
-	// field need exactly one resource.
-	Suspects []*FileFinding `protobuf:"bytes,3,rep,name=suspects,proto3" json:"suspects,omitempty"`
-	// Records the present bytes of the rotten files as correct, unless there are more of them than this.
+	// Records the present bytes of the rotten files as correct, unless there are more of them than this. It needs exactly one resource.
 	AcceptCount   uint32 `protobuf:"varint,4,opt,name=accept_count,json=acceptCount,proto3" json:"accept_count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -694,13 +673,6 @@ func (x *ScrubCopies) GetAtOnce() bool {
 	return false
 }
 
-func (x *ScrubCopies) GetSuspects() []*FileFinding {
-	if x != nil {
-		return x.Suspects
-	}
-	return nil
-}
-
 func (x *ScrubCopies) GetAcceptCount() uint32 {
 	if x != nil {
 		return x.AcceptCount
@@ -723,7 +695,7 @@ const file_archive_control_v1_scrub_proto_rawDesc = "" +
 	"\n" +
 	"scrub_rate\x18\x03 \x01(\x04R\tscrubRate\x12\x1f\n" +
 	"\vscrub_hours\x18\x04 \x01(\tR\n" +
-	"scrubHoursJ\x06\b\x84\a\x10\xe8\a\"\xd5\x04\n" +
+	"scrubHoursJ\x06\b\x84\a\x10\xe8\a\"\xac\x04\n" +
 	"\n" +
 	"CopyReport\x12;\n" +
 	"\bresource\x18\x01 \x01(\v2\x1f.archive_control.v1.ResourceRefR\bresource\x12\x12\n" +
@@ -740,9 +712,7 @@ const file_archive_control_v1_scrub_proto_rawDesc = "" +
 	"\bfindings\x18\n" +
 	" \x03(\v2\x1f.archive_control.v1.FileFindingR\bfindings\x12\x18\n" +
 	"\aproblem\x18\v \x01(\tR\aproblem\x12*\n" +
-	"\x11settled_change_id\x18\x16 \x01(\x04R\x0fsettledChangeId\x122\n" +
-	"\x15corrupt_version_count\x18\x1e \x01(\rR\x13corruptVersionCount\x12'\n" +
-	"\x0fcorrupt_version\x18\x1f \x01(\tR\x0ecorruptVersionJ\x06\b\x84\a\x10\xe8\a\"\xec\x01\n" +
+	"\x11settled_change_id\x18\x16 \x01(\x04R\x0fsettledChangeIdJ\x06\b\x84\a\x10\xe8\aJ\x04\b\x1e\x10\x1fJ\x04\b\x1f\x10 R\x15corrupt_version_countR\x0fcorrupt_version\"\xec\x01\n" +
 	"\vFileFinding\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x123\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1f.archive_control.v1.FindingKindR\x04kind\x12\x16\n" +
@@ -762,12 +732,11 @@ const file_archive_control_v1_scrub_proto_rawDesc = "" +
 	"\x06device\x18\x02 \x01(\x04R\x06device\x12\x16\n" +
 	"\x06drives\x18\x03 \x03(\tR\x06drives\x12\x16\n" +
 	"\x06remote\x18\x04 \x01(\bR\x06remote\x12\x12\n" +
-	"\x04name\x18\x05 \x01(\tR\x04nameJ\x06\b\x84\a\x10\xe8\a\"\xb1\x01\n" +
+	"\x04name\x18\x05 \x01(\tR\x04nameJ\x06\b\x84\a\x10\xe8\a\"\x84\x01\n" +
 	"\vScrubCopies\x12!\n" +
 	"\fresource_ids\x18\x01 \x03(\tR\vresourceIds\x12\x17\n" +
-	"\aat_once\x18\x02 \x01(\bR\x06atOnce\x12;\n" +
-	"\bsuspects\x18\x03 \x03(\v2\x1f.archive_control.v1.FileFindingR\bsuspects\x12!\n" +
-	"\faccept_count\x18\x04 \x01(\rR\vacceptCountJ\x06\b\x84\a\x10\xe8\a*\x94\x01\n" +
+	"\aat_once\x18\x02 \x01(\bR\x06atOnce\x12!\n" +
+	"\faccept_count\x18\x04 \x01(\rR\vacceptCountJ\x06\b\x84\a\x10\xe8\aJ\x04\b\x03\x10\x04R\bsuspects*\x94\x01\n" +
 	"\vFindingKind\x12\x1c\n" +
 	"\x18FINDING_KIND_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13FINDING_KIND_ROTTEN\x10\x01\x12\x1b\n" +
@@ -812,12 +781,11 @@ var file_archive_control_v1_scrub_proto_depIdxs = []int32{
 	4,  // 6: archive_control.v1.CopyReport.findings:type_name -> archive_control.v1.FileFinding
 	0,  // 7: archive_control.v1.FileFinding.kind:type_name -> archive_control.v1.FindingKind
 	6,  // 8: archive_control.v1.Hardware.roots:type_name -> archive_control.v1.RootDisk
-	4,  // 9: archive_control.v1.ScrubCopies.suspects:type_name -> archive_control.v1.FileFinding
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	9,  // [9:9] is the sub-list for method output_type
+	9,  // [9:9] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_scrub_proto_init() }

@@ -180,16 +180,6 @@ func (t *stream) fill(c *pb.InventoryChunk) {
 		c.Content = &pb.InventoryChunk_Jobs{Jobs: &pb.JobCursorList{Entries: entries[*pb.JobCursor](t.waiting)}}
 	case pb.InventoryScope_INVENTORY_SCOPE_ROUTES:
 		c.Content = &pb.InventoryChunk_Routes{Routes: &pb.RouteSnapshotList{Entries: entries[*pb.RouteSnapshot](t.waiting)}}
-	case pb.InventoryScope_INVENTORY_SCOPE_VERSIONS:
-		c.Content = &pb.InventoryChunk_Versions{Versions: &pb.VersionList{Entries: entries[*pb.FileVersion](t.waiting)}}
-	case pb.InventoryScope_INVENTORY_SCOPE_ORIGINS:
-		list := &pb.OriginList{}
-		if t.query.GetLinks() != nil {
-			list.Links = entries[*pb.RootLink](t.waiting)
-		} else {
-			list.Entries = entries[*pb.FolderOrigin](t.waiting)
-		}
-		c.Content = &pb.InventoryChunk_Origins{Origins: list}
 	case pb.InventoryScope_INVENTORY_SCOPE_SHARING:
 		for _, answer := range entries[*pb.Sharing](t.waiting) {
 			c.Content = &pb.InventoryChunk_Sharing{Sharing: answer}

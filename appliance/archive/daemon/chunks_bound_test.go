@@ -14,7 +14,7 @@ import (
 func TestTheBoundOfAnEntryCoversEveryField(t *testing.T) {
 	digest := strings.Repeat("f", 64)
 	e := &pb.FileEntry{Path: "\x01", SymlinkTarget: "\x01", LinkText: "\x01", Note: "\x01", Sha256: digest, PiecesRoot: digest, ContentRevision: digest,
-		Kind: pb.FileKind_FILE_KIND_DIRECTORY, Present: pb.DiskPresence_DISK_PRESENCE_FINAL_NAME, OutsideChange: pb.OutsideChange_OUTSIDE_CHANGE_EDITED,
+		Kind: pb.FileKind_FILE_KIND_DIRECTORY, Present: pb.DiskPresence_DISK_PRESENCE_FINAL_NAME,
 		AclDigest: digest[:16], XattrDigests: digest,
 		Mtime:     &timestamppb.Timestamp{Seconds: 253_402_300_799, Nanos: 999_999_999},
 		Ownership: &pb.Ownership{Mode: math.MaxUint32, Uid: math.MaxUint32, Gid: math.MaxUint32}}

@@ -357,13 +357,7 @@ func (t *stream) tree(ctx context.Context, at place) (listing, error) {
 			return listing{}, err
 		}
 	}
-	accepted, err := d.accepted(ctx, tree)
-	if err != nil {
-		return listing{}, err
-	}
-	if len(accepted) > 0 {
-		header.EntriesSha256 = fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, header.EntriesSha256, accepted)))
-	}
+
 	var root *beneath.Root
 	if i := slices.IndexFunc(d.o.Roots, func(r Root) bool { return r.ID == tree.Location.RootID }); i >= 0 {
 		if root, err = d.o.Roots[i].Open(); err != nil {
@@ -371,11 +365,7 @@ func (t *stream) tree(ctx context.Context, at place) (listing, error) {
 		}
 	}
 	return listing{n: tree.Len(), header: header, entry: func(i int) (proto.Message, error) {
-		e, err := tree.Listed(root, i)
-		if digest, ok := accepted[e.GetPath()]; ok {
-			e.Accepted = digest == e.GetSha256()
-		}
-		return e, err
+		return tree.Listed(root, i)
 	}}, nil
 }
 

@@ -188,7 +188,6 @@ CREATE TABLE copy_files (
   PRIMARY KEY (resource_id, first_path)
 ) STRICT;
 
-CREATE INDEX copy_files_accepted ON copy_files (resource_id) WHERE instr(files, '"a":true') > 0;
 
 -- The last reading of each copy, and how its files have changed since (archive 11.4).
 CREATE TABLE readings (

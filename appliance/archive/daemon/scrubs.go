@@ -26,8 +26,6 @@ type Scrubs interface {
 	Check(ctx context.Context, list []*pb.ResourceSummary, routine bool) error
 	// AwaitReports returns when control has stored the findings of the last scrubs of the listed folders. It relies on Report.
 	AwaitReports(ctx context.Context, list []*pb.ResourceSummary) error
-	// Accepted returns, by path, the digests that have replaced others under the same size and mtime on purpose.
-	Accepted(ctx context.Context, resourceID string) (map[string]string, error)
 	// Report tells of every copy, and then of each change, until ctx ends or tell fails. tell returns when control has stored
 	// the reports.
 	Report(ctx context.Context, client string, tell func(*pb.CopyReports) (*pb.CopyReportsAck, error)) error
@@ -70,14 +68,6 @@ func (s *session) examine(ctx context.Context, list []*pb.ResourceSummary, q *pb
 		return err
 	}
 	return d.o.Scrubs.AwaitReports(ctx, list)
-}
-
-// accepted is Scrubs.Accepted for a daemon that may have no scrubs.
-func (d *Daemon) accepted(ctx context.Context, tree *backend.Tree) (map[string]string, error) {
-	if d.o.Scrubs == nil || tree.Header.GetTorrent() != nil {
-		return nil, nil
-	}
-	return d.o.Scrubs.Accepted(ctx, tree.Header.GetResource().GetResourceId())
 }
 
 // Refreshing returns the resources in which a job may have exchanged files that it may still put back.

@@ -6,7 +6,6 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/files/beneath"
@@ -45,10 +44,6 @@ func (d *Daemon) storage(ctx context.Context) []*pb.StorageEntry {
 		if open[i], err = r.Open(); err != nil {
 			e.Error = backend.Detail(err)
 			continue
-		}
-		if r.Kind == pb.RootKind_ROOT_KIND_CONTENT {
-			mark, _ := open[i].Mark() // a read-only root has none
-			e.RootMark = archive.Clip(mark, 64)
 		}
 		if e.TotalBytes, e.FreeBytes, err = open[i].Space(); err == nil {
 			var m *beneath.Measured

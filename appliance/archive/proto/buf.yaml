@@ -6,6 +6,8 @@ modules:
 lint:
   use:
     - STANDARD
+# Releases need not understand each other, but they read what earlier ones have stored. So a field may go if its number and name
+# are reserved.
 breaking:
   use:
-    - FILE
+    - WIRE_JSON

@@ -48,12 +48,6 @@ type BatchItem struct {
 	EndedAt    *Time    `json:"ended_at"`
 }
 
-// TrashOperation is that of an item by which a restore moves a whole folder to the trash.
-const TrashOperation = "trash"
-
-// AttributesOperation is that of the item by which a restore gives the directory itself its mode, owner and time.
-const AttributesOperation = "attributes"
-
 // QueueMachine is a daemon with its limit.
 type QueueMachine struct {
 	JobPeer

@@ -146,8 +146,6 @@ func (b *Backend) tree(ctx context.Context, s *snapshot) (*backend.Tree, error) 
 		if err := s.readDirectories(); err != nil {
 			return nil, err
 		}
-	} else if h.Disks, err = s.disks(); err != nil {
-		return nil, err
 	}
 	tree := &backend.Tree{Header: h, HoldsOthers: s.res.holdsOthers(), Location: b.location(s.res), Digest: s.digest,
 		Files:  &fileList{s: s, list: s.files, revision: h.ContentRevision},

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 	"unicode"
 
 	"signalbox/appliance/archive/control/preflight"
@@ -29,26 +28,14 @@ type Agreed struct {
 
 	WarningCodes []string `json:"warning_codes,omitempty"` // absent or empty in rows of older versions
 
-	PreviewedAt time.Time `json:"previewed_at,omitzero"` // absent in rows of older versions
-	Repeated    bool      `json:"repeated,omitempty"`    // of a restore: its first job came too late for its preview
-
 	Group []string `json:"group,omitempty"` // of a move: the resources that share files with it
 
-	Approved bool `json:"approved,omitempty"` // a policy's refresh that a user has approved
-	Removal  bool `json:"removal,omitempty"`  // of a restore: the item moves a folder to the trash, which takes no job
-
-	Root *Root `json:"root,omitempty"` // of a restore: the item sets the attributes of this directory, which takes no job either
-	// Links: the item of a restore makes these, also without a job.
-	Links *Links `json:"links,omitempty"`
 }
-
-// takesNoJob reports the items that end a restore. They run one by one, after its jobs.
-func (a Agreed) takesNoJob() bool { return a.Removal || a.Links != nil || a.Root != nil }
 
 func agreedOf(p *preflight.Preview) Agreed {
 	s := &p.Summary
 	a := Agreed{SourceRev: p.SourceRev, TargetRev: p.TargetRev, Files: s.Requested, Carried: s.TransferBytes, LeftOut: s.LeftOut,
-		Dropped: s.DroppedPieces, Needs: s.Needs, Warnings: p.Warnings, WarningCodes: p.WarningCodes, PreviewedAt: p.CreatedAt}
+		Dropped: s.DroppedPieces, Needs: s.Needs, Warnings: p.Warnings, WarningCodes: p.WarningCodes}
 	if s.Refresh != nil {
 		a.Trashed = s.Refresh.TrashBytes
 	}
@@ -108,7 +95,6 @@ type Sums struct {
 	Space     []Space  `json:"space"`
 	Conflicts []Remark `json:"conflicts"`
 	Warnings  []Remark `json:"warnings"`
-	Restore   bool     `json:"restore,omitempty"` // the batch brings folders back
 }
 
 // Space is what all items together need below one root.

@@ -180,13 +180,7 @@ func (q *Queue) Retry(ctx context.Context, ref, by string) (uuid.UUID, error) {
 	}); err != nil {
 		return uuid.Nil, err
 	}
-	if w.Restore == nil {
-		return q.Preview(ctx, w, by)
-	}
-	if len(w.Selection.Names) > 0 {
-		*w.Restore = w.Restore.only(w.Selection.Names)
-	}
-	return q.PreviewRestore(ctx, w.Job.Target, *w.Restore, by)
+	return q.Preview(ctx, w, by)
 }
 
 // change carries out a person's decision about a batch that is in one of the states.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"sync/atomic"
 
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
@@ -38,7 +37,6 @@ type previewer struct {
 	commits        Commits
 	items          map[string]*Item      // by resource
 	resources      []*pb.ResourceSummary // of the source; read when a group needs them
-	pauses         atomic.Int32          // of awaitsHolder
 }
 
 func (q *Queue) beginPreview(ctx context.Context, b Batch) {
@@ -116,7 +114,7 @@ func (p *previewer) run(ctx context.Context) error {
 		}
 		due = append(due, more...)
 	}
-	return p.endRestore(ctx, items)
+	return nil
 }
 
 // selectedItems asks the source what it has now.
@@ -138,9 +136,7 @@ func (p *previewer) selectedItems(ctx context.Context) ([]Item, error) {
 
 // choose makes the items and stores them.
 func (p *previewer) choose(ctx context.Context) (items []Item, err error) {
-	if p.wish.Restore != nil {
-		items = p.restoreItems()
-	} else if items, err = p.selectedItems(ctx); err != nil {
+	if items, err = p.selectedItems(ctx); err != nil {
 		return nil, err
 	}
 	return items, p.update(ctx, "choose", func(tx *store.Tx) error {
@@ -241,18 +237,11 @@ func (p *previewer) check(ctx context.Context, it *Item) ([]preflight.GroupMembe
 		v, err = p.try(ctx, it)
 	}
 	now, changes := p.o.Clock.Now(), v.Summary.Refresh
-	code, needless := p.wish.Restore.needless(&v)
-	if p.takeNameOfTime(it, &v) {
-		code, needless = "", "it comes from another copy"
-	}
 	switch {
 	case err != nil:
 		return nil, err
 	case v.Error.GetDetails()["check"] == "1" && p.target != nil:
 		return nil, fault.New(fault.Unavailable, "%s", v.Error.GetMessage())
-	case needless != "":
-		it.end(Skipped, needless, now)
-		it.Agreed.Code = code
 	case it.Detail != "" && req.Operation == transferJob && !preflight.NothingToCarry(v.Error) && !p.sharesPlace(it, &v):
 		it.end(Refused, it.Detail, now)
 		it.Agreed.Code = "path_conflict"
@@ -285,9 +274,6 @@ func (p *previewer) try(ctx context.Context, it *Item) (preflight.Preview, error
 		}
 	}
 	v, err := p.o.Previews.Try(ctx, req)
-	for err == nil && p.awaitsHolder(ctx, &v) {
-		v, err = p.o.Previews.Try(ctx, req)
-	}
 	if err != nil && !detailOf(err).GetRetryable() {
 		return preflight.Preview{Error: detailOf(err)}, nil
 	}
@@ -338,10 +324,6 @@ func (p *previewer) sums(tx store.Reader, listed []*pb.ResourceSummary) (Sums, e
 		}
 	}
 	s := sum(items, promised)
-	if r := p.wish.Restore; r != nil {
-		s.Restore, s.Warnings = true, append(s.Warnings, r.remarks(p.batch.ID, items)...)
-		return s, nil
-	}
 	gaps, err := p.gaps(tx, listed)
 	if err != nil {
 		return Sums{}, err

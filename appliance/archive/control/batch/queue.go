@@ -40,7 +40,6 @@ type Jobs interface {
 
 // Inventory asks daemons what they hold; *inventory.Inventory is one.
 type Inventory interface {
-	Links(ctx context.Context, daemon uuid.UUID, q *pb.LinkRequest, purpose pb.InventoryPurpose) ([]*pb.RootLink, error)
 	Query(ctx context.Context, daemon uuid.UUID, q *pb.InventoryQuery, purpose pb.InventoryPurpose) (
 		id uuid.UUID, wait func(context.Context) (inventory.Result, error), err error)
 	Resources(ctx context.Context, f inventory.Filter, token string, limit int) (inventory.Page, error)
@@ -55,8 +54,8 @@ type Routes interface {
 type Warden interface {
 	// Prepare asks the daemons for what Admit will judge by. Its error puts the item off.
 	Prepare(ctx context.Context, it *Item) error
-	// Review reports whether a refresh must wait for approval. It has then taken the item out of the queue.
-	Review(ctx context.Context, it *Item, p *preflight.Preview) (held bool, err error)
+	// Review reports whether it has taken the item out of the queue because of its preview.
+	Review(ctx context.Context, it *Item, p *preflight.Preview) (dropped bool, err error)
 	// Admit runs in the transaction that makes the item's job. An item that is not admitted is put off, until its policy drops it.
 	// previewed is the source as the job takes it.
 	Admit(tx *store.Tx, it *Item, jobNo int64, previewed *pb.ResourceIdentity) (bool, error)
@@ -208,15 +207,7 @@ func candidates(tx store.Reader, board *board, b *Batch, checking int) (items []
 		if err != nil {
 			return nil, due, err
 		}
-		for _, it := range first {
-			waits, err := awaitsEarlier(tx, &it)
-			if err != nil {
-				return nil, due, err
-			}
-			if !waits {
-				items = append(items, it)
-			}
-		}
+		items = append(items, first...)
 		if len(first) < room+checking { // a lane with enough due items needs no more
 			at, err := selectRetry(tx, b.No, l)
 			if err != nil {
@@ -298,8 +289,6 @@ func (q *Queue) settle(ctx context.Context) error {
 // follow brings a running item up to its job, and reports whether that changed it.
 func (it *Item) follow(j jobFacts, now time.Time) bool {
 	switch {
-	case j.state == pb.JobState_JOB_STATE_FAILED && it.mayRepeat(j):
-		it.State, it.JobNo, it.Agreed.Repeated = Queued, 0, true
 	case j.state == pb.JobState_JOB_STATE_FAILED:
 		it.end(Failed, j.detail, now)
 		if it.Request.EvictAfter && j.operation == evictJob {
@@ -322,13 +311,6 @@ func (it *Item) follow(j jobFacts, now time.Time) bool {
 		return false
 	}
 	return true
-}
-
-// mayRepeat gives a restore of the latest backup a second job, since a policy can change the copy just after the fresh preview too.
-// That job must again stay within what was agreed.
-func (it *Item) mayRepeat(j jobFacts) bool {
-	isStale := j.code == pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT && !j.committed
-	return isStale && archive.IsLatest(it.Request.ResourceID) && !it.Agreed.Repeated
 }
 
 func (it *Item) end(state ItemState, detail string, now time.Time) {

@@ -76,10 +76,6 @@ func (p peers) Query(context.Context, uuid.UUID, *pb.InventoryQuery, pb.Inventor
 	return uuid.Nil, func(context.Context) (inventory.Result, error) { return inventory.Result{}, nil }, nil
 }
 
-func (p peers) Links(context.Context, uuid.UUID, *pb.LinkRequest, pb.InventoryPurpose) ([]*pb.RootLink, error) {
-	return nil, nil
-}
-
 func (p peers) Resources(context.Context, inventory.Filter, string, int) (page inventory.Page, _ error) {
 	for _, s := range p.resources {
 		page.Resources = append(page.Resources, inventory.Resource{Summary: s})

@@ -9,7 +9,6 @@ import (
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
 
-	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/preflight"
@@ -41,24 +40,12 @@ func (q *Queue) beginItem(ctx context.Context, b Batch, it Item, board *board) {
 // start makes the item's fresh preview, and then its job. What stands in the way is written into the item; the error is the
 // database's.
 func (q *Queue) start(ctx context.Context, b *Batch, it *Item, req job.Request, routes []route.View) error {
-	if it.Agreed.Removal {
-		return q.remove(ctx, b, it)
-	}
-	if it.Agreed.Links != nil {
-		return q.makeLinks(ctx, it)
-	}
-	if it.Agreed.Root != nil {
-		return q.setRoot(ctx, it)
-	}
 	if d, err := q.refusalForGroup(ctx, it); err != nil {
 		return err
 	} else if d != nil {
 		return q.setBack(ctx, it, d)
 	}
 	p, err := q.freshPreview(ctx, b, req)
-	if err == nil && it.backupHasMovedOn(&p) {
-		p, err = q.previewAsAgreed(ctx, b, it, req, p)
-	}
 	if err != nil {
 		return q.setBack(ctx, it, detailOf(err))
 	}
@@ -66,13 +53,13 @@ func (q *Queue) start(ctx context.Context, b *Batch, it *Item, req job.Request, 
 		return q.setBack(ctx, it, p.Error)
 	}
 	if b.Operation == OfPolicy {
-		if held, err := q.warden.Review(ctx, it, &p); err != nil || held {
+		if dropped, err := q.warden.Review(ctx, it, &p); err != nil || dropped {
 			return err
 		}
 		if err := q.warden.Prepare(ctx, it); err != nil {
 			return q.setBack(ctx, it, &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_UNAVAILABLE, Retryable: true, Message: fault.Message(err)})
 		}
-	} else if why := it.Agreed.exceeded(b.agreedNow(it, &p), req.Refresh); why != "" {
+	} else if why := it.Agreed.exceeded(agreedOf(&p), req.Refresh); why != "" {
 		return q.setBack(ctx, it, &pb.ErrorDetail{Message: "it has changed since the preview: " + why})
 	}
 	take := func(tx *store.Tx, jobNo int64) error {
@@ -86,32 +73,6 @@ func (q *Queue) start(ctx context.Context, b *Batch, it *Item, req job.Request, 
 		return q.setBack(ctx, it, &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_BUSY, Retryable: true, Message: fault.Message(errUnwanted)})
 	}
 	return q.setBack(ctx, it, detailOf(err)) // changes nothing if the job was made after all
-}
-
-// backupHasMovedOn reports a restore of the latest backup whose copy is no longer as the user saw it. Policies go on refreshing a copy,
-// and add new files even to a held one.
-func (it *Item) backupHasMovedOn(fresh *preflight.Preview) bool {
-	return archive.IsLatest(it.Request.ResourceID) && fresh.SourceRev != it.Agreed.SourceRev && !it.Agreed.PreviewedAt.IsZero()
-}
-
-// previewAsAgreed looks in the versions for the state that the user agreed to restore. Clocks may differ, so only the revision shows
-// that it is found. If it is not, the latest preview stands.
-func (q *Queue) previewAsAgreed(ctx context.Context, b *Batch, it *Item, req job.Request, latest preflight.Preview) (preflight.Preview, error) {
-	req.ResourceID = archive.Redated(req.ResourceID, it.Agreed.PreviewedAt)
-	then, err := q.freshPreview(ctx, b, req)
-	if err != nil || then.Error.GetRetryable() || then.SourceRev == it.Agreed.SourceRev {
-		return then, err
-	}
-	return latest, nil
-}
-
-// agreedNow is what a fresh preview says. A folder as of an earlier time stays the same while jobs move its files to the versions.
-func (b *Batch) agreedNow(it *Item, p *preflight.Preview) Agreed {
-	fresh := agreedOf(p)
-	if _, at := archive.ParseAsOf(it.Request.ResourceID); !at.IsZero() && at.Before(b.CreatedAt) {
-		fresh.SourceRev = it.Agreed.SourceRev
-	}
-	return fresh
 }
 
 // freshPreview has a policy's copy made of bytes of its own, since one made of links would not count.

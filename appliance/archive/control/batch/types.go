@@ -77,8 +77,6 @@ type Wish struct {
 	// Dir is the directory below the target's root; nil: that of each resource at the source.
 	Dir   *string `json:"dir,omitempty"`
 	Hours string  `json:"hours,omitempty"`
-	// Restore is set by PreviewRestore alone.
-	Restore *Restore `json:"restore,omitempty"`
 }
 
 // Batch is one row of batches.

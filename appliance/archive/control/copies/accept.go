@@ -8,50 +8,10 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/wire/frame"
-	"signalbox/appliance/archive/wire/valid"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
-
-const (
-	// suspectBytes of findings fit the smallest envelope that a daemon may take.
-	suspectBytes = 28 << 10
-	// suspectOrders bounds the commands of one comparison. Further files are named once these are repaired or accepted.
-	suspectOrders = 50
-)
-
-// Suspect has a folder scrubbed at once because some of its files differ from another copy's under the same size and mtime. The
-// daemon reports the files that are named as corrupt, even if it has no earlier digest of them (archive 11.6).
-func (s *Service) Suspect(ctx context.Context, d archive.DaemonRef, resourceID string, files []*pb.FileFinding) error {
-	orders := []*pb.ScrubCopies{{ResourceIds: []string{resourceID}, AtOnce: true}}
-	size := 0
-	for _, f := range files {
-		encoded, err := frame.Marshal(f)
-		if err != nil {
-			return err
-		}
-		last := orders[len(orders)-1]
-		size += len(encoded)
-		if size > suspectBytes || len(last.Suspects) == valid.MaxFindings {
-			if len(orders) == suspectOrders {
-				break
-			}
-			last = &pb.ScrubCopies{ResourceIds: last.ResourceIds, AtOnce: true}
-			orders, size = append(orders, last), len(encoded)
-		}
-		last.Suspects = append(last.Suspects, f)
-	}
-	return s.store.Update(ctx, "scrub suspect files", func(tx *store.Tx) error {
-		for _, order := range orders {
-			if err := s.enqueue(tx, d, order); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-}
 
 // Acceptable reports a folder whose corrupt files may be edits. Its daemon hashes a file again only after something has touched it,
 // so an unchanged fingerprint means that no program wrote the new bytes.

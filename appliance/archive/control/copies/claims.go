@@ -43,8 +43,6 @@ func (l Location) Label(daemon string) string { return fmt.Sprintf("%q", daemon+
 type Claim struct {
 	Copy, Source Location
 	SourceDaemon string
-
-	disks string // as in Mirror.Disks, one to a line
 }
 
 // Label names the source in a message.

@@ -6,12 +6,12 @@ import (
 	"signalbox/store"
 )
 
-const selectClaim = `SELECT m.daemon_no, m.path, m.source_daemon_no, m.source_dir, d.name, m.disks
+const selectClaim = `SELECT m.daemon_no, m.path, m.source_daemon_no, m.source_dir, d.name
 	FROM archive_mirrors m CROSS JOIN daemons d ON d.daemon_no = m.source_daemon_no`
 
 func scanClaim(row *store.Row) (c Claim, err error) {
 	var dir string
-	err = row.Scan(&c.Copy.DaemonNo, &c.Copy.Path, &c.Source.DaemonNo, &dir, &c.SourceDaemon, &c.disks)
+	err = row.Scan(&c.Copy.DaemonNo, &c.Copy.Path, &c.Source.DaemonNo, &dir, &c.SourceDaemon)
 	c.Source.Path = path.Join(dir, path.Base(c.Copy.Path))
 	return c, err
 }

@@ -223,7 +223,6 @@ func (c *comparer) compare(ctx context.Context, d dueComparison) error {
 	terms := folder.Terms{Ignore: folder.Litter(), Top: placeInRoot(d.copy.summary)}
 	if d.PolicyNo != 0 {
 		terms.Ignore, _ = folder.ParseIgnore(d.ignore) // checked when the policy was stored
-		terms.AddOnly = true
 	}
 	var history folder.History
 	var contested bool

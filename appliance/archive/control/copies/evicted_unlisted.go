@@ -99,7 +99,7 @@ func (c *comparer) releasedFiles(ctx context.Context, e *unlistedEviction, keepe
 		return nil, nil
 	}
 	for _, d := range released.Directories {
-		released.Files = append(released.Files, folder.File{Path: d.Path, Kind: folder.Directory})
+		released.Files = append(released.Files, folder.File{Path: d, Kind: folder.Directory})
 	}
 	return released.Files, nil
 }

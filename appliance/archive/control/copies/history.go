@@ -3,7 +3,6 @@ package copies
 import (
 	"path"
 	"slices"
-	"strings"
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/inventory"
@@ -14,8 +13,6 @@ import (
 // Mirror is the stored history of a folder's copy.
 type Mirror struct {
 	folder.History
-	// Disks are the source's when the copy was made, or last had the same files; nil: not known.
-	Disks []string
 
 	Copy, Source Location
 
@@ -70,25 +67,9 @@ func HistoryOfCopy(tx store.Reader, at Location) (*folder.History, error) {
 	return &m.History, nil
 }
 
-// DisksOf lists what a folder is stored on.
-func DisksOf(tree *pb.ContentTree) []string {
-	d := tree.GetDisks()
-	if d == nil {
-		return nil
-	}
-	return append([]string{rootDisk(d.GetRootMark() + d.GetRootFingerprint())}, d.GetMounts()...)
-}
-
-func rootDisk(mark string) string { return "root " + mark }
-
-// SameDisks reports that each of those is known to be there still.
-func (m *Mirror) SameDisks(now []string) bool {
-	return m.Disks != nil && !slices.ContainsFunc(m.Disks, func(disk string) bool { return !slices.Contains(now, disk) })
-}
-
 // Store writes the history, and reports false if somebody else has since it was read.
 func (m *Mirror) Store(tx *store.Tx) (stored bool, err error) {
-	return putMirror(tx, m, strings.Join(m.Disks, "\n"))
+	return putMirror(tx, m)
 }
 
 // evictedPerPart bounds a row, and so a transaction.

@@ -2,7 +2,6 @@ package copies
 
 import (
 	"path"
-	"strings"
 
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/files/folder"
@@ -12,15 +11,11 @@ import (
 )
 
 func selectMirror(tx store.Reader, m *Mirror) (err error) {
-	var disks string
 	var paths []byte
-	m.Adopted, err = store.Found(tx.QueryRow(`SELECT revision, disks, paths FROM archive_mirrors
+	m.Adopted, err = store.Found(tx.QueryRow(`SELECT revision, paths FROM archive_mirrors
 		WHERE daemon_no = ? AND path = ? AND source_daemon_no = ? AND source_dir = ?`,
-		m.Copy.DaemonNo, m.Copy.Path, m.Source.DaemonNo, path.Dir(m.Source.Path)).Scan(&m.revision, &disks, &paths))
+		m.Copy.DaemonNo, m.Copy.Path, m.Source.DaemonNo, path.Dir(m.Source.Path)).Scan(&m.revision, &paths))
 	m.Mirrored = folder.ParsePathSet(paths)
-	if disks != "" {
-		m.Disks = strings.Split(disks, "\n")
-	}
 	return err
 }
 
@@ -40,11 +35,11 @@ func selectAnyMirror(tx store.Reader, at Location, sourceNo int64) (found bool, 
 	return found, err
 }
 
-func putMirror(tx *store.Tx, m *Mirror, disks string) (bool, error) {
-	res, err := tx.Exec(`INSERT INTO archive_mirrors (daemon_no, path, source_daemon_no, revision, disks, paths, source_dir)
-		VALUES (?1, ?2, ?3, ?4 + 1, ?5, coalesce(?6, x''), ?7)
-		ON CONFLICT DO UPDATE SET revision = ?4 + 1, disks = ?5, paths = excluded.paths WHERE revision = ?4`,
-		m.Copy.DaemonNo, m.Copy.Path, m.Source.DaemonNo, m.revision, disks, m.Mirrored.Bytes(), path.Dir(m.Source.Path))
+func putMirror(tx *store.Tx, m *Mirror) (bool, error) {
+	res, err := tx.Exec(`INSERT INTO archive_mirrors (daemon_no, path, source_daemon_no, revision, paths, source_dir)
+		VALUES (?1, ?2, ?3, ?4 + 1, coalesce(?5, x''), ?6)
+		ON CONFLICT DO UPDATE SET revision = ?4 + 1, paths = excluded.paths WHERE revision = ?4`,
+		m.Copy.DaemonNo, m.Copy.Path, m.Source.DaemonNo, m.revision, m.Mirrored.Bytes(), path.Dir(m.Source.Path))
 	return err == nil && res.RowsAffected() == 1, err
 }
 

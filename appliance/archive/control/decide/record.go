@@ -51,7 +51,7 @@ func (r Record) commitClaims(c *pb.CommitEvidence) []claim {
 	}
 	// A transfer of some files, or into a directory that has others, rightly makes a tree with another fingerprint. So do an undo
 	// and a rename.
-	if plan := def.GetTree(); def.GetOperation() == pb.JobOperation_JOB_OPERATION_ADOPT && len(plan.GetRefresh().GetUndoes()) == 0 && plan.GetRenameTo() == "" {
+	if plan := def.GetTree(); def.GetOperation() == pb.JobOperation_JOB_OPERATION_ADOPT && len(plan.GetRefresh().GetUndoes()) == 0 {
 		out = append(out, claim{"resource.identity.tree_fingerprint", said.GetTreeFingerprint(), asked.GetTreeFingerprint()})
 	}
 	return out

@@ -135,8 +135,7 @@ func entriesOf(c *pb.InventoryChunk) int {
 		return 1
 	}
 	return len(c.GetResources().GetEntries()) + len(c.GetContentTree().GetFiles()) + len(c.GetJobs().GetEntries()) +
-		len(c.GetRoutes().GetEntries()) + len(c.GetStorage().GetEntries()) + len(c.GetVersions().GetEntries()) +
-		len(c.GetOrigins().GetEntries()) + len(c.GetOrigins().GetLinks())
+		len(c.GetRoutes().GetEntries()) + len(c.GetStorage().GetEntries())
 }
 
 // content checks that the entries fit the query and returns how many there are. broken is the rule that they break.
@@ -154,10 +153,6 @@ func content(r *Request, q *Query, client uuid.UUID, c *pb.InventoryChunk) (entr
 		fits = r.Scope == pb.InventoryScope_INVENTORY_SCOPE_ACTIVE_JOBS
 	case *pb.InventoryChunk_Routes:
 		fits = r.Scope == pb.InventoryScope_INVENTORY_SCOPE_ROUTES
-	case *pb.InventoryChunk_Versions:
-		fits = r.Scope == pb.InventoryScope_INVENTORY_SCOPE_VERSIONS
-	case *pb.InventoryChunk_Origins:
-		fits = r.Scope == pb.InventoryScope_INVENTORY_SCOPE_ORIGINS
 	case *pb.InventoryChunk_Sharing:
 		fits = r.Scope == pb.InventoryScope_INVENTORY_SCOPE_SHARING
 	case *pb.InventoryChunk_Storage:

@@ -49,9 +49,6 @@ func (jt *jobTx) apply(out decide.Outcome, c cause) error {
 	if err := jt.timeOf(was, c); err != nil {
 		return err
 	}
-	if err := jt.offerSource(was); err != nil {
-		return err
-	}
 	if err := jt.alertsOfEnd(was); err != nil {
 		return err
 	}

@@ -3,7 +3,6 @@ package job
 import (
 	"fmt"
 
-	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 )
 
@@ -11,38 +10,16 @@ import (
 // copy only reads it. While the eviction waits, it therefore lends its reservations at that daemon to such a transfer, and gets
 // them back in the transaction in which the transfer releases them. They are never free in between.
 // It also lends them to the jobs that copy and evict what its folder is refilled with, since its purge is proven file by file.
-//
-// A policy's transfer of a folder only reads its source, which may change at any time. It lends its reservations there in the same way,
-// so that it holds up no other copy and no restore while its target is slow, away or full. Only an eviction has to wait for it.
 
 // borrows reports whether the job may take a reservation over from its holder.
 func (jt *jobTx) borrows(r Reservation, holder int64) (bool, error) {
 	if shares, err := SharesFolder(jt.rtx, holder, jt.row.SourceNo, jt.row.Asked().ResourceID); shares || err != nil {
 		return shares, err
 	}
-	if jt.row.Operation != pb.JobOperation_JOB_OPERATION_EVICT {
-		if lends, err := LendsSource(jt.rtx, holder, r.DaemonNo); lends || err != nil {
-			return lends, err
-		}
-	}
 	if jt.row.Operation != pb.JobOperation_JOB_OPERATION_TRANSFER || r.DaemonNo != jt.row.SourceNo {
 		return false, nil
 	}
 	return Lends(jt.rtx, holder, r.DaemonNo)
-}
-
-// offerSource wakes the jobs and policies that wait for a transfer which may have just begun to lend its source.
-func (jt *jobTx) offerSource(was Job) error {
-	j := &jt.row
-	if j.Operation != pb.JobOperation_JOB_OPERATION_TRANSFER || j.Definition == nil || was.Position > 0 {
-		return nil
-	}
-	if j.Position == 0 && (j.State == was.State || j.State != stateWaiting && j.State != stateManual) {
-		return nil
-	}
-	hub := jt.e.hub
-	jt.tx.Hint(func() { hub.Wake(archive.JobStatesKey{}) })
-	return jt.wakeWaiting()
 }
 
 // lent is why the proof before a purge must wait, nil if it need not: a transfer adds and removes links to the copy, which the

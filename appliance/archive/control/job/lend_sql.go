@@ -41,26 +41,6 @@ func SharesFolder(tx store.Reader, jobNo, sourceNo int64, resourceID string) (sh
 const SQLCopiesFolder = `j.` + jobsql.Transfer + ` AND j.definition IS NOT NULL AND NOT EXISTS (SELECT 1 FROM archive_reservations torrent
 	INDEXED BY archive_reservations_by_job WHERE torrent.job_no = j.job_no AND torrent.kind IN ('infohash_v1', 'infohash_v2'))`
 
-// sqlReadsLiveFolder selects those of policies, whose source may change at any time.
-const sqlReadsLiveFolder = `j.request ->> '$.origin.policy' IS NOT NULL AND ` + SQLCopiesFolder
-
-// SQLLendsSource is true of such a transfer unless it is about to stage, or is staging: two jobs that link the same files at once would
-// take each other's links for changes. It does not pass on what it has borrowed from an eviction, since that copy must stay as it is.
-const SQLLendsSource = `(` + sqlReadsLiveFolder + `
-	AND (j.plan_position > 0 OR j.` + jobsql.WaitingOrManual + ` OR j.` + jobsql.Cancelling + ` OR j.` + jobsql.Ended + `)
-	AND NOT EXISTS (SELECT 1 FROM archive_jobs e INDEXED BY archive_jobs_open
-		CROSS JOIN archive_reservations kept INDEXED BY archive_reservations_by_job ON kept.job_no = e.job_no AND kept.daemon_no = e.target_daemon_no
-		CROSS JOIN archive_reservations own INDEXED BY archive_reservations_by_job
-			ON own.job_no = j.job_no AND own.daemon_no = kept.daemon_no AND own.kind = kept.kind AND own.name = kept.name
-		WHERE e.` + jobsql.Open + ` AND e.` + jobsql.Evict + ` AND e.target_daemon_no = j.source_daemon_no))`
-
-// LendsSource reports whether a job lets any other but an eviction have its reservations at the daemon.
-func LendsSource(tx store.Reader, jobNo, daemonNo int64) (lends bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_jobs j WHERE j.job_no = ? AND j.source_daemon_no = ? AND `+SQLLendsSource+`)`,
-		jobNo, daemonNo).Scan(&lends)
-	return lends, err
-}
-
 // selectBorrower finds the transfer that holds a former reservation of this one at the daemon.
 func selectBorrower(tx store.Reader, jobNo, daemonNo int64) (id uuid.UUID, found bool, err error) {
 	found, err = store.Found(tx.QueryRow(`SELECT j.id FROM archive_reservations lent INDEXED BY archive_reservations_by_job
@@ -77,9 +57,9 @@ func selectLent(tx store.Reader, borrowerNo int64) ([]Reservation, error) {
 		return v, err
 	}, `SELECT min(j.job_no), held.daemon_no, held.kind, held.name FROM archive_jobs j INDEXED BY archive_jobs_open
 		CROSS JOIN archive_reservations lent ON lent.job_no = j.job_no
-			AND lent.daemon_no = iif(j.`+jobsql.Evict+`, j.target_daemon_no, j.source_daemon_no)
+			AND lent.daemon_no = j.target_daemon_no
 		CROSS JOIN archive_reservations held USING (daemon_no, kind, name)
-		WHERE j.`+jobsql.Open+` AND (`+sqlInTrash+` OR `+sqlReadsLiveFolder+`)
+		WHERE `+sqlInTrash+`
 			AND j.job_no <> ?1 AND lent.released_at IS NOT NULL AND held.released_at IS NULL AND held.job_no = ?1
 		GROUP BY 2, 3, 4`, borrowerNo)
 }

@@ -105,24 +105,12 @@ type Request struct {
 	FromCopy bool
 	// Ignore leaves out the files of a folder that match these patterns, in gitignore's syntax.
 	Ignore []string
-	// KeepOthers has a refresh leave the files that its source lacks.
-	KeepOthers bool
-	// OfBackup: its policy is a backup, whose refresh also takes leftovers out of the copy (folder.History.IsLeftover).
-	OfBackup bool
-	// RenameTo has an ADOPT give the folder this name.
-	RenameTo string
 	// Selection is the backend.SelectionToken that the source had when a policy planned the TRANSFER.
 	Selection string
-	// ForAttributes: a policy has planned the refresh for a copy that had every file.
-	ForAttributes bool
-	// Mirrors: its policy keeps a tree and not only content, so a folder of ignored files alone still gets its directories copied.
-	Mirrors bool
 	// Mend names the resource at the target whose rotten files a refresh is to replace, and nothing else.
 	Mend string
 	// Undoes has an ADOPT first restore the copy to its state before these refreshes, oldest first.
 	Undoes uuid.UUIDs
-	// Warnings are what the planner of a restore knows about its copy. The preview repeats them.
-	Warnings []string
 
 	Origin Origin
 }
@@ -156,15 +144,9 @@ type requestJSON struct {
 	AddOnly           bool            `json:"add_only,omitempty"`
 	FromCopy          bool            `json:"from_copy,omitempty"`
 	Ignore            []string        `json:"ignore,omitempty"`
-	KeepOthers        bool            `json:"keep_others,omitempty"`
-	OfBackup          bool            `json:"of_backup,omitempty"`
-	RenameTo          string          `json:"rename_to,omitempty"`
 	Selection         string          `json:"selection,omitempty"`
-	ForAttributes     bool            `json:"for_attributes,omitempty"`
-	Mirrors           bool            `json:"mirrors,omitempty"`
 	Mend              string          `json:"mend,omitempty"`
 	Undoes            uuid.UUIDs      `json:"undoes,omitempty"`
-	Warnings          []string        `json:"warnings,omitempty"`
 	Origin            Origin          `json:"origin,omitzero"`
 
 	AllowAttributeLoss bool `json:"allow_attribute_loss,omitempty"`
@@ -176,8 +158,8 @@ func (r Request) MarshalJSON() ([]byte, error) {
 		Route: optional.Of(r.Route), Parent: optional.Of(r.Parent), MaxVerifySeconds: int64(r.MaxVerifyAge / time.Second),
 		AllowLibraryLinks: r.AllowLibraryLinks, EvictAfter: r.EvictAfter, AcceptDrop: r.AcceptDrop, LeaveOut: r.LeaveOut, Refresh: r.Refresh,
 		AddOnly: r.AddOnly, FromCopy: r.FromCopy, AllowAttributeLoss: r.AllowAttributeLoss,
-		Selection: r.Selection, ForAttributes: r.ForAttributes, Mirrors: r.Mirrors, Mend: r.Mend, Undoes: r.Undoes, Origin: r.Origin,
-		Ignore: r.Ignore, KeepOthers: r.KeepOthers, OfBackup: r.OfBackup, RenameTo: r.RenameTo, Warnings: r.Warnings}
+		Selection: r.Selection, Mend: r.Mend, Undoes: r.Undoes, Origin: r.Origin,
+		Ignore: r.Ignore}
 	var err error
 	if r.Requested != nil {
 		if out.Requested, err = protojson.Marshal(r.Requested); err != nil {
@@ -210,8 +192,8 @@ func (r *Request) UnmarshalJSON(b []byte) error {
 	*r = Request{Operation: pb.JobOperation(op), Source: in.Source, Target: in.Target, ResourceID: in.ResourceID,
 		MaxVerifyAge: time.Duration(in.MaxVerifySeconds) * time.Second, AllowLibraryLinks: in.AllowLibraryLinks, AllowAttributeLoss: in.AllowAttributeLoss,
 		EvictAfter: in.EvictAfter, AcceptDrop: in.AcceptDrop, LeaveOut: in.LeaveOut, Refresh: in.Refresh, AddOnly: in.AddOnly, FromCopy: in.FromCopy,
-		Ignore: in.Ignore, KeepOthers: in.KeepOthers, OfBackup: in.OfBackup, RenameTo: in.RenameTo, Warnings: in.Warnings,
-		Selection: in.Selection, ForAttributes: in.ForAttributes, Mirrors: in.Mirrors, Mend: in.Mend, Undoes: in.Undoes, Origin: in.Origin}
+		Ignore:    in.Ignore,
+		Selection: in.Selection, Mend: in.Mend, Undoes: in.Undoes, Origin: in.Origin}
 	if in.Route != nil {
 		r.Route = *in.Route
 	}

@@ -5,7 +5,7 @@ import "signalbox/appliance/archive/jobsql"
 // SQLSucceeded begins a statement that uses SQLRedone. It names the jobs that have succeeded since the time ?1: those that are
 // completed, and evictions that only wait for their retention. It is materialized so that SQLite can index it.
 const SQLSucceeded = `WITH succeeded AS MATERIALIZED (
-	SELECT CAST(substr(request ->> 'resource_id', 1, instr((request ->> 'resource_id') || '@', '@') - 1) AS TEXT) AS undated_id,
+	SELECT CAST(request ->> 'resource_id' AS TEXT) AS resource_id,
 		request, coalesce(ended_at, started_at) AS at,
 		EXISTS (SELECT 1 FROM archive_previews v WHERE v.job_no = archive_jobs.job_no
 			AND v.summary -> 'patterns' IS NULL AND v.summary -> 'by_index' IS NULL) AS whole
@@ -16,13 +16,9 @@ const SQLSucceeded = `WITH succeeded AS MATERIALIZED (
 
 // SQLRedone is true of a row named failure, with the columns request and ended_at, if a later job has done at least that work.
 // Route, destination and policies may differ, because changing them is how a failure is usually fixed.
-// So may the time of a restore within one batch, whose second job names the same state by the time of its preview.
 const SQLRedone = `EXISTS (SELECT 1 FROM succeeded s
-	WHERE s.undated_id = substr(failure.request ->> 'resource_id', 1, instr((failure.request ->> 'resource_id') || '@', '@') - 1)
-	AND s.at > failure.ended_at
-	AND (s.request ->> 'resource_id' = failure.request ->> 'resource_id'
-		OR s.undated_id GLOB 'tree:*' AND s.request ->> '$.origin.batch' = failure.request ->> '$.origin.batch')
-	AND json_extract(s.request, '$.operation', '$.source', '$.target', '$.mend', '$.undoes[0]')
+	WHERE s.resource_id = failure.request ->> 'resource_id' AND s.at > failure.ended_at
+		AND json_extract(s.request, '$.operation', '$.source', '$.target', '$.mend', '$.undoes[0]')
 		= json_extract(failure.request, '$.operation', '$.source', '$.target', '$.mend', '$.undoes[0]')
 	AND (s.request -> 'requested' IS NULL OR s.request -> 'requested' = failure.request -> 'requested'
 		OR s.whole AND failure.request -> 'requested' IS NULL)

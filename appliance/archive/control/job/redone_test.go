@@ -18,13 +18,6 @@ func TestAFailureIsListedUntilItsWorkIsDone(t *testing.T) {
 		row Job
 	}
 	db, now, some := storetest.Open(t), time.Now(), archive.Indices(1).Message()
-	restores := func(folder string, first, second uuid.UUID) func(failed, other *attempt) {
-		return func(f, o *attempt) {
-			f.ResourceID, f.Origin.Batch = archive.AsOriginal(folder, archive.Latest), first
-			o.ResourceID, o.Origin.Batch = archive.AsOriginal(folder, now), second
-		}
-	}
-	batch := uuid.New()
 	for name, c := range map[string]struct {
 		set    func(failed, other *attempt)
 		listed bool
@@ -35,9 +28,6 @@ func TestAFailureIsListedUntilItsWorkIsDone(t *testing.T) {
 		"the same files":      {func(f, o *attempt) { f.Requested, o.Requested = some, some }, false},
 		"moved again":         {func(f, o *attempt) { f.EvictAfter, o.EvictAfter = true, true }, false},
 		"in its retention":    {func(_, o *attempt) { o.row = Job{State: stateWaiting, Wait: waitRetention, StartedAt: o.row.EndedAt} }, false},
-		"by its restore":      {restores("tree:a", batch, batch), false},
-		"as of another time":  {restores("tree:b", batch, uuid.New()), true},
-		"in no batch":         {restores("tree:c", uuid.Nil, uuid.Nil), true},
 		"fewer files":         {func(_, o *attempt) { o.Requested = some }, true},
 		"only new files":      {func(_, o *attempt) { o.AddOnly = true }, true},
 		"copied, not moved":   {func(f, _ *attempt) { f.EvictAfter = true }, true},

@@ -99,11 +99,7 @@ func (jt *jobTx) undoRequest() (r Request, err error) {
 	if err != nil {
 		return r, err
 	}
-	lends, err := LendsSource(jt.rtx, holder, target.No)
-	if err != nil {
-		return r, err
-	}
-	if holder != 0 && !lends {
+	if holder != 0 {
 		other, err := jobByNo(jt.rtx, holder)
 		if err != nil {
 			return r, err

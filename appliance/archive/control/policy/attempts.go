@@ -28,13 +28,11 @@ func (pl *planner) underWay(c *copies.Content) (outcome, bool) {
 		}
 		return outcome{}, true
 	}
-	for _, t := range pl.transfers.ofTree(c) {
-		if !pl.mayOvertake(t) {
-			return waitf("job %s is working on it", t.id), true
-		}
+	if open := pl.transfers.ofTree(c); len(open) > 0 {
+		return waitf("job %s is working on it", open[0].id), true
 	}
 	for _, a := range pl.attempts[c.Key] {
-		if a.state == batch.Running && !pl.mayOvertake(pl.transfers.byNo[a.jobNo]) {
+		if a.state == batch.Running {
 			return waitf("its job is ending"), true
 		}
 		if no := pl.unlisted(a, c); no != 0 && pl.machines[no] != nil {

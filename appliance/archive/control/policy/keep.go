@@ -281,8 +281,6 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 	switch {
 	case target.No == 0:
 		return problemf("a daemon that the policy names is forgotten")
-	case pl.isOnItsWay(c, target.No):
-		return outcome{}
 	case open.trash && open.sourceNo == target.No:
 		return open.blocksCopy()
 	case there != nil && there.Verifying:

@@ -444,8 +444,6 @@ func (pl *planner) due(c *copies.Content) (bool, string) {
 		return false, "it lies in the destination of a backup, which would lose its files"
 	case !source.Sound():
 		return false, "it is not intact, so the copies cannot be checked against it"
-	case slices.ContainsFunc(c.Held, func(r *copies.Relation) bool { return r.Captured.Count == r.Same }):
-		return false, "its files are in use"
 	case g.Seeded == 0 && g.Ratio == 0:
 		return true, "the source is to be evicted"
 	case facts == nil:

@@ -8,7 +8,6 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
-	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/jobsql"
 	"signalbox/store"
 )
@@ -187,7 +186,7 @@ func selectOpenJobs(tx store.Reader) (map[string]openJob, error) {
 		return err
 	}, `SELECT r.name, j.id, j.`+jobsql.Evict+`, j.`+jobsql.Evict+` AND j.committed = 1 AS trash, coalesce(j.source_daemon_no, 0)
 		FROM archive_reservations r JOIN archive_jobs j USING (job_no)
-		WHERE r.released_at IS NULL AND r.kind IN ('infohash_v1', 'infohash_v2', 'tree') AND NOT `+job.SQLLendsSource+`
+		WHERE r.released_at IS NULL AND r.kind IN ('infohash_v1', 'infohash_v2', 'tree') 
 		ORDER BY trash DESC`)
 }
 

@@ -7,7 +7,6 @@ import (
 	"github.com/google/uuid"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
 )
 
@@ -19,7 +18,6 @@ type openTransfer struct {
 	no                 int64
 	id                 uuid.UUID
 	sourceNo, targetNo int64
-	lends              bool // see job.SQLLendsSource
 	held               bool
 	wait               pb.WaitReason
 }
@@ -71,28 +69,10 @@ func (w *world) obstacleText(t *openTransfer) string {
 	return fmt.Sprintf("job %s waits for %s", t.id, w.obstacle(t))
 }
 
-// isElsewhere reports a transfer that only reads the folder, for a daemon that the policy has nothing to do with.
-func (pl *planner) isElsewhere(t *openTransfer) bool {
-	return t.lends && !slices.ContainsFunc(pl.daemons, func(m *batch.Machine) bool { return m.No == t.targetNo })
-}
-
-// mayOvertake reports a transfer that the policy's copies to other places need not wait for.
-func (pl *planner) mayOvertake(t *openTransfer) bool {
-	if t == nil || !t.lends {
-		return false
-	}
-	return pl.isElsewhere(t) || pl.obstacle(t) != "" && t.targetNo != pl.machine(pl.p.Rule.Source).No
-}
-
-// isOnItsWay reports a target that such a transfer is still to bring the folder to.
-func (pl *planner) isOnItsWay(c *copies.Content, targetNo int64) bool {
-	return slices.ContainsFunc(pl.transfers.of(c), func(t *openTransfer) bool { return t.targetNo == targetNo && pl.mayOvertake(t) })
-}
-
 // interrupted is a transfer of the content that has an obstacle and concerns the policy; nil if there is none.
 func (pl *planner) interrupted(c *copies.Content) *openTransfer {
 	for _, t := range pl.transfers.of(c) {
-		if pl.obstacle(t) != "" && !pl.isElsewhere(t) {
+		if pl.obstacle(t) != "" {
 			return t
 		}
 	}
@@ -109,12 +89,7 @@ func (pl *planner) behindTransfers(c *copies.Content, o outcome, busy bool) outc
 		}
 		return o
 	}
-	switch {
-	case pl.mayOvertake(t):
-		if o.step != nil && !evicts {
-			return o
-		}
-	case !busy: // such a step is put off, and reported if that lasts
+	if !busy { // such a step is put off, and reported if that lasts
 		return o
 	}
 	return outcome{why: pl.obstacleText(t), behind: t}

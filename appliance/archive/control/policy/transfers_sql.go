@@ -18,7 +18,7 @@ func selectOpenTransfers(tx store.Reader) (openTransfers, error) {
 			at     spot
 			isTree bool
 		)
-		if err := row.Scan(&t.no, &t.id, &t.sourceNo, &t.targetNo, &t.lends, &t.held, &t.wait, &at.daemonNo, &at.path, &isTree); err != nil {
+		if err := row.Scan(&t.no, &t.id, &t.sourceNo, &t.targetNo, &t.held, &t.wait, &at.daemonNo, &at.path, &isTree); err != nil {
 			return err
 		}
 		if all.byNo[t.no] == nil {
@@ -32,7 +32,7 @@ func selectOpenTransfers(tx store.Reader) (openTransfers, error) {
 			all.byResource[at] = append(all.byResource[at], t)
 		}
 		return nil
-	}, `SELECT j.job_no, j.id,  j.source_daemon_no, j.target_daemon_no, `+job.SQLLendsSource+`,
+	}, `SELECT j.job_no, j.id,  j.source_daemon_no, j.target_daemon_no, 
 			j.`+jobsql.Manual+` OR j.wait_reason = ?, j.wait_reason, v.daemon_no, v.name, v.kind = 'tree'
 		FROM archive_jobs j INDEXED BY archive_jobs_open CROSS JOIN archive_reservations v INDEXED BY archive_reservations_by_job ON v.job_no = j.job_no
 		WHERE j.`+jobsql.Open+` AND `+job.SQLCopiesFolder+` AND v.kind IN ('tree', 'resource') ORDER BY j.job_no`,

@@ -44,7 +44,7 @@ func checkAdds(f *Facts) *pb.ErrorDetail {
 		return nil
 	}
 	what := "also files that are gone at the source"
-	next := "to update it and keep the old versions in its trash, use " + term.NamePolicy(term.RefreshPolicy, f.policy)
+	next := "to update it and keep the old versions, use " + term.NamePolicy(term.RefreshPolicy, f.policy)
 	if first, text := f.omissions(); text != "" {
 		what = "not " + text
 		if f.fromCopy {

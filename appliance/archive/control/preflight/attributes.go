@@ -10,9 +10,6 @@ import (
 
 // published foresees the ownership that the target gives an entry; setting names the key that decides its mode, if any.
 func (f *Facts) published(s *File) (o folder.Ownership, setting string) {
-	if f.restoresWithoutModes() {
-		return o, ""
-	}
 	return folder.Published(f.contentRoot().GetPublishing(), s.folderKind(), s.Ownership)
 }
 
@@ -32,42 +29,9 @@ func (f *File) closedTo(p *pb.Publishing) bool {
 
 // attributesDiffer reports whether t lacks a mode, owner, time or extended attribute of s that the target can keep.
 func (f *Facts) attributesDiffer(s, t *File) bool {
-	if f.restoresWithoutModes() {
-		return false
-	}
 	p := f.contentRoot().GetPublishing()
 	return folder.TimesDiffer(s.Mtime, t.Mtime, p.GetKeepsModes()) ||
 		folder.OwnershipDiffers(p, s.folderKind(), s.Ownership, t.Ownership) || f.xattrsDiffer(s, t)
-}
-
-// sourceAttributes is the folder.AttributeSum of a source whose attributes the job gives to all of its copy; "" for any other job.
-func (f *Facts) sourceAttributes() string {
-	c := f.compared
-	whole := c == nil || f.Refresh && c.deferred == 0
-	if f.mirror == nil || !whole || f.deferred > 0 || !f.Choice.everything() {
-		return ""
-	}
-	sum := folder.NewAttributeSum(f.Ignore)
-	for s := range f.SourceTree.entries {
-		if s.Kind != kindUncarried && !s.captured() {
-			sum.Add(folder.Below(s.Path), s.other(), folder.Attributes{Mtime: s.Mtime, Ownership: s.Ownership, LinkGroup: s.LinkGroup})
-		}
-	}
-	return sum.String()
-}
-
-// keepsFiles reports a refresh after which the copy has the same files, with the same content.
-func (f *Facts) keepsFiles() bool {
-	c := f.compared
-	if !f.Refresh || c.deferred+f.deferred > 0 || slices.ContainsFunc(c.gone, func(t *File) bool { return !t.other() }) {
-		return false
-	}
-	for s := range f.requestedFiles {
-		if !sameContent(s, c.at.get(s.Path)) {
-			return false
-		}
-	}
-	return true
 }
 
 // modeWarning tells of a file whose mode will be another at the target.

@@ -13,34 +13,23 @@ func (t *Tree) isLink() bool {
 	return t.plain() && len(t.Files) == 1 && t.Files[0].Kind == kindSymlink && t.Files[0].Path == t.top()
 }
 
-// hasNoFiles reports a tree without files, or with only ignored ones where the job is to copy its directories all the same.
-func (f *Facts) hasNoFiles(t *Tree) bool {
-	passesIgnored := (f.Mirrors || f.AsOf) && f.Choice.everything() && f.Source.Has(archive.CapVersions) && f.Target.Has(archive.CapVersions)
-	for i := range t.Files {
-		if !passesIgnored || !f.ignores(&t.Files[i]) {
-			return false
-		}
-	}
-	return true
-}
-
 // onlyDirectories reports a source that has nothing else to copy, not even entries that cannot be carried.
 func (f *Facts) onlyDirectories() bool {
 	t := f.SourceTree
-	return t.plain() && f.hasNoFiles(t) && len(t.Others) > 0 && !slices.ContainsFunc(t.Others, func(e File) bool { return e.Kind != kindDirectory })
+	return t.plain() && len(t.Files) == 0 && len(t.Others) > 0 && !slices.ContainsFunc(t.Others, func(e File) bool { return e.Kind != kindDirectory })
 }
 
-// copiesOnlyDirectories reports a transfer that requests no file, and needs none. Only a restore may bring such a tree to one with
+// copiesOnlyDirectories reports a transfer that requests no file, and needs none. It brings no such tree to one with
 // files: a source that is empty may have lost its disk.
 func (f *Facts) copiesOnlyDirectories() bool {
 	there := f.standing()
 	return f.onlyDirectories() && f.Operation == transfer && !f.EvictAfter && f.Mend == "" && !f.directories.Empty() &&
-		f.Source.Has(archive.CapBare) && f.Target.Has(archive.CapBare) && (f.AsOf || there == nil || f.hasNoFiles(there))
+		f.Source.Has(archive.CapBare) && f.Target.Has(archive.CapBare) && (there == nil || len(there.Files) == 0)
 }
 
-// undoesEmptying reports the undo of a restore that has left a folder without files.
+// undoesEmptying reports the undo of a refresh that has left a folder without files.
 func (f *Facts) undoesEmptying() bool {
-	return len(f.Undoes) > 0 && f.SourceTree.plain() && len(f.SourceTree.Files) == 0 && f.Target.Has(archive.CapVersions)
+	return len(f.Undoes) > 0 && f.SourceTree.plain() && len(f.SourceTree.Files) == 0
 }
 
 // needsNoFiles reports a job that has work to do although it requests no file.

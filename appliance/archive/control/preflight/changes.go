@@ -10,8 +10,7 @@ import (
 )
 
 const (
-	// policyJobFiles is the most files that one job of a policy brings, so that a failure loses little, and its manifest fits
-	// in memory beside a folder of a million.
+	// policyJobFiles is the most files that one job of a policy brings, so that a failure loses little.
 	policyJobFiles = archive.MaxJobFiles / 4
 	// rangeShares: a definition lists requested, present and retired files, retired directories and ignored ones.
 	rangeShares = 5

@@ -108,12 +108,6 @@ func needed(f *Facts) (both, sourceOnly, targetOnly []string) {
 	if f.Operation == transfer && f.Policies.GetSparsePolicy() == pb.SparsePolicy_SPARSE_POLICY_REQUIRE {
 		both = append(both, archive.CapSparse)
 	}
-	if f.RenameTo != "" {
-		both = append(both, archive.CapFolders)
-	}
-	if f.AsOf {
-		sourceOnly = append(sourceOnly, archive.CapVersions)
-	}
 	if f.Operation == evict || f.EvictAfter {
 		sourceOnly = append(sourceOnly, archive.CapEviction)
 	}
@@ -349,7 +343,7 @@ func checkRequested(f *Facts) *pb.ErrorDetail {
 	if f.Requested.Empty() && f.needsNoFiles() {
 		return nil
 	}
-	if f.Requested.Empty() && f.Operation == transfer && f.guarded() && !f.omitsUnstorable() {
+	if f.Requested.Empty() && f.Operation == transfer && f.OfPolicy && f.byDigest() && !f.omitsUnstorable() {
 		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, "", "all of its files are ignored or cannot be copied", presentKey, "true")
 	}
 	if first, text := f.omissions(); first != nil && f.Requested.Empty() {
@@ -358,10 +352,6 @@ func checkRequested(f *Facts) *pb.ErrorDetail {
 			next = "they would be lost: refresh the copy first" + term.Refresh
 		}
 		return failure(f.leftOut[first.Index].code, next, fmt.Sprintf("daemon %s would keep none of the files: %s", f.Target.Name, text), "path", first.Path)
-	}
-	if f.Requested.Empty() && f.AsOf && !f.Choice.everything() && f.choseDirectory() {
-		return failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "restore the directory above it",
-			"a directory without files comes back alone only into a folder that still has an unchanged file")
 	}
 	if f.Requested.Empty() {
 		return failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "choose files that are there", "no file is requested")

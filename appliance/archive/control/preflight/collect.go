@@ -49,10 +49,8 @@ func (p *collector) collect(ctx context.Context, o order) (f *Facts, detail *pb.
 	f.policy, f.fromCopy = o.request.Origin.Policy.String(), o.request.FromCopy
 	f.AddOnly, f.OfPolicy = o.request.AddOnly, o.request.Origin.Policy != uuid.Nil
 	f.OfBatch = o.request.Origin.Batch != uuid.Nil
-	f.Undoes, f.cautions = o.request.Undoes, o.request.Warnings
+	f.Undoes = o.request.Undoes
 	f.Ignore, _ = folder.ParseIgnore(o.request.Ignore) // checked with the request
-	f.KeepOthers, f.RenameTo, f.AsOf = o.request.KeepOthers, o.request.RenameTo, archive.IsAsOf(o.request.ResourceID)
-	f.Mirrors, f.ofBackup = o.request.Mirrors, o.request.OfBackup
 	f.KeepsShared = f.OfPolicy && !o.request.Origin.Groups
 	if f.MaxVerifyAge == 0 {
 		f.MaxVerifyAge = archive.DefaultMaxVerifyAge
@@ -94,32 +92,16 @@ func (p *collector) collect(ctx context.Context, o order) (f *Facts, detail *pb.
 	}
 	f.resolve()
 	f.copyToMove()
-	f.copyToRestore()
 	if err := p.store.View(ctx, func(tx store.Reader) error { return p.holder(tx, f, o) }); err != nil {
 		return f, nil, err
 	}
 	if d := run(registryChecks[3:], f); d != nil {
 		return f, d, nil
 	}
-	if d := checkBusyFiles(f); d != nil {
-		return f, d, nil
-	}
-	if d, err := p.checkSilentChanges(ctx, f); d != nil || err != nil {
-		return f, d, err
-	}
 	if err := p.findOtherClient(ctx, f); err != nil {
 		return f, nil, err
 	}
-	if d := run(contentChecks, f); d != nil {
-		return f, d, nil
-	}
-	if err := p.findLastCopies(ctx, f); err != nil {
-		return f, nil, err
-	}
-	if err := p.findAlteredArrivals(ctx, f); err != nil {
-		return f, nil, err
-	}
-	return f, nil, p.findMovedAway(ctx, f)
+	return f, run(contentChecks, f), nil
 }
 
 // asDetail turns a missing row into a detail of the job; nil for errors of the database.
@@ -202,11 +184,6 @@ func (p *collector) holder(tx store.Reader, f *Facts, o order) error {
 		if shares, err := job.SharesFolder(tx, holderNo, f.Source.Ref.No, o.request.ResourceID); shares || err != nil {
 			return shares, err
 		}
-		if f.Operation != evict {
-			if lends, err := job.LendsSource(tx, holderNo, daemonNo); lends || err != nil {
-				return lends, err
-			}
-		}
 		if f.Operation != transfer || daemonNo != f.Source.Ref.No {
 			return false, nil
 		}
@@ -261,19 +238,13 @@ func (p *collector) contents(ctx context.Context, f *Facts, o order) (*pb.ErrorD
 		return nil, nil
 	}
 	// These jobs are about one place, whatever else the target has of the same content.
-	if toPlace := f.Operation == transfer && f.byDigest() && (f.OfPolicy || f.AsOf || f.Refresh); !toPlace {
+	if toPlace := f.Operation == transfer && f.byDigest() && (f.OfPolicy || f.Refresh); !toPlace {
 		if d, err := p.target(ctx, f); d != nil || err != nil {
 			return d, err
 		}
 	}
 	if f.Operation == transfer {
 		if d, err := p.occupant(ctx, f); d != nil || err != nil {
-			return d, err
-		}
-		if f.AsOf && f.OccupantTree == nil && f.TargetTree == nil { // the folder is gone, so a restore in place has nothing to refresh
-			f.Refresh = false
-		}
-		if d, err := p.findMovedMail(ctx, f); d != nil || err != nil {
 			return d, err
 		}
 		return p.groupAtTarget(ctx, f)
@@ -295,13 +266,6 @@ func (p *collector) requested(f *Facts, o order) (d *pb.ErrorDetail) {
 		named = f.Parent.GetRequested()
 	}
 	f.Requested, d = choose(f.SourceTree, named, patterns)
-	if f.AsOf && d.GetDetails()["pattern"] != "" {
-		if f.choseDirectory() { // an empty one, for which resolve finds a file
-			return nil
-		}
-		return failure(pb.ErrorCode_ERROR_CODE_NOT_FOUND, "use the name that it had then, or another time",
-			fmt.Sprintf("the copy at daemon %s had no such path at that time", f.Source.Name))
-	}
 	if d == nil && f.Requested.Count() > uint64(len(f.SourceTree.Files)) {
 		// Some index names no file. Said now: what follows looks at every index, and there may be billions.
 		d = run(requestedCheck, f)
@@ -311,26 +275,19 @@ func (p *collector) requested(f *Facts, o order) (d *pb.ErrorDetail) {
 
 // source fetches the resource and its tree.
 func (p *collector) source(ctx context.Context, f *Facts, o order) (d *pb.ErrorDetail, err error) {
-	f.Resource, f.SourceTree, d, err = p.resource(ctx, &f.Source, o.request.ResourceID, f.Operation == transfer && f.OfPolicy && !f.EvictAfter)
+	f.Resource, f.SourceTree, d, err = p.resource(ctx, &f.Source, o.request.ResourceID)
 	return d, err
 }
 
 // resource fetches the tree of a resource and then its summary; both are nil when the daemon does not have it. The tree
-// comes first: content without a torrent has no identity, and so no summary, until the daemon has read it. With mayReuse, the stored
-// summary of a folder will do if it is of that very tree, which spares the daemon a walk.
-func (p *collector) resource(ctx context.Context, peer *Peer, id string, mayReuse bool) (*pb.ResourceSummary, *Tree, *pb.ErrorDetail, error) {
+// comes first: content without a torrent has no identity, and so no summary, until the daemon has read it.
+func (p *collector) resource(ctx context.Context, peer *Peer, id string) (*pb.ResourceSummary, *Tree, *pb.ErrorDetail, error) {
 	tree, d, err := p.tree(ctx, peer, id)
 	if d.GetCode() == pb.ErrorCode_ERROR_CODE_NOT_FOUND {
 		return nil, nil, nil, err
 	}
 	if d != nil || err != nil {
 		return nil, nil, d, err
-	}
-	id, _ = archive.ParseAsOf(id)
-	if mayReuse && tree.plain() {
-		if row, err := p.o.Inventory.Resource(ctx, peer.Ref.ID, id); err == nil && !row.Absent && tree.isListedAs(row.Summary) {
-			return row.Summary, tree, nil, nil
-		}
 	}
 	res, d, err := p.ask(ctx, peer, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES, ResourceIds: []string{id}})
 	if d != nil || err != nil {

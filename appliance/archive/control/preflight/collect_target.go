@@ -18,7 +18,7 @@ func (p *collector) target(ctx context.Context, f *Facts) (*pb.ErrorDetail, erro
 	if kept := f.Commit.GetResource().GetResourceId(); f.Operation == evict && kept != "" {
 		var d *pb.ErrorDetail
 		var err error
-		f.TargetResource, f.TargetTree, d, err = p.resource(ctx, &f.Target, kept, false)
+		f.TargetResource, f.TargetTree, d, err = p.resource(ctx, &f.Target, kept)
 		if d != nil || err != nil || f.TargetTree != nil {
 			return d, err
 		}

@@ -7,9 +7,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/archive/files/pathrule"
-	"signalbox/appliance/archive/files/sniff"
 	"signalbox/appliance/term"
 )
 
@@ -20,22 +18,8 @@ type comparison struct {
 	present archive.IndexSet // of the source
 	// again says why files of the source are made anew although the copy has their bytes.
 	again   map[uint32]string
-	unfit   map[string]bool  // of the copy, in a restore: what the source's disk could not have held
 	gone    []*File          // of the copy, in a refresh
 	retired archive.IndexSet // of the copy: what is gone or changed
-
-	restoredMail map[folder.Mail]bool // the messages that a restore brings under a name that the copy lacks
-
-	// By digest: the gone or replaced files that the source has under another name, and the other gone ones.
-	moved, unexplained map[[32]byte]bool
-	// replaced has the digests of the files that get other content.
-	replaced map[[32]byte]bool
-	// alteredAway are the removed files that other folders of the source seem to have with other bytes.
-	alteredAway []Alteration
-	// alteredHere are the new files that the copies of vanished folders seem to have with other bytes.
-	alteredHere []Alteration
-	local       archive.IndexSet // of the source: what the target takes from its own files
-	deferred    uint64           // gone files that are left for the next job
 
 	// Of a repair: the files whose inodes may be overwritten, the room for the backups of those with hard links, and the links' fate.
 	inPlace      archive.IndexSet
@@ -76,7 +60,7 @@ func compare(f *Facts, there *Tree) *comparison {
 			same = append(same, s)
 		}
 	}
-	if f.Refresh && !f.restoresWithoutHardLinks() {
+	if f.Refresh {
 		same = c.reusable(f, same)
 	}
 	var present []uint32
@@ -85,44 +69,23 @@ func compare(f *Facts, there *Tree) *comparison {
 	}
 	c.present = archive.Indices(present...)
 	if f.Refresh {
-		c.unfit = f.unfitForSource(there)
-		c.restoredMail = c.renamedMail(f)
 		c.retire(f)
-		c.findMoved(f)
 	}
 	return c
 }
 
-// removed returns a file of the copy that the source has neither under its name nor under another.
-func (c *comparison) removed(name string) (sniff.State, bool) {
-	t := c.at.get(name)
-	if t == nil || !c.retired.Contains(t.Index) || !c.unexplained[t.SHA256] {
-		return sniff.State{}, false
-	}
-	return t.sniffed(), true
-}
-
-// reusable keeps those of the equal files that a refresh can put right where they are.
+// reusable keeps those of the equal files that a refresh leaves as they are. It changes no file in place.
 func (c *comparison) reusable(f *Facts, same []*File) []*File {
-	names := map[uint32]uint32{} // of an inode of the copy, among the equal files
-	for _, s := range same {
-		names[c.at.get(s.Path).LinkGroup]++
-	}
 	// An inode of the copy serves one of the source, and the other way round: the first pair wins.
 	serves, servedBy := map[uint64]uint64{}, map[uint64]uint64{}
 	return slices.DeleteFunc(same, func(s *File) bool {
 		t := c.at.get(s.Path)
 		from, to := s.inode(), t.inode()
-		differs := f.attributesDiffer(s, t)
 		switch {
 		case cmp.Or(serves[to], from) != from, cmp.Or(servedBy[from], to) != to && f.profile().GetSupportsHardlink():
 			c.again[s.Index] = "its hard links have changed"
-		case differs && t.Kind == kindSymlink: // a snapshot may share it, and no daemon counts the names of a link
-			c.again[s.Index] = "its owner or time has changed"
-		case differs && t.outsideNames(names) > 0:
-			c.again[s.Index] = "its mode, owner or time has changed, and the copy has other names that keep theirs"
-		case differs && !f.mayChange(t):
-			c.again[s.Index] = "its mode, owner or time has changed, and the copy belongs to another user"
+		case f.attributesDiffer(s, t):
+			c.again[s.Index] = "its mode, owner, time or extended attributes have changed"
 		case s.LinkGroup == 0 && t.LinkGroup == 0: // no other name can ask for either inode
 			return false
 		default:
@@ -175,29 +138,12 @@ func (c *comparison) fit(f *Facts, same []*File) []*File {
 func (c *comparison) retire(f *Facts) {
 	source := f.SourceTree.byPath()
 	var leaving []*File
-	holds := map[string]bool{}   // directories in which something stays
-	emptied := map[string]bool{} // directories that files leave
-	ranges, next := f.rangeBudget()/rangeShares, ^uint32(0)
+	holds := map[string]bool{} // directories in which something stays
 	for t := range c.tree.entries {
-		leaves := c.outlived(f, t, source)
-		if leaves && f.guarded() && !displaced(t, source) && databaseOf(t, source) == nil {
-			if t.Index != next && !t.other() {
-				ranges--
-			}
-			if t.other() {
-				leaves = f.mirror.FollowsDirectory(folder.Below(t.Path)) || withFilesGone(t, source, emptied)
-			} else if ranges < 0 {
-				leaves = false
-				c.deferred++
-			}
-		}
-		if !leaves {
+		if c.outlived(f, t, source) {
+			leaving = append(leaving, t)
+		} else {
 			markAbove(holds, t.Path)
-			continue
-		}
-		leaving, next = append(leaving, t), t.Index+1
-		if !t.other() {
-			markAbove(emptied, t.Path)
 		}
 	}
 	var retired []uint32
@@ -213,42 +159,16 @@ func (c *comparison) retire(f *Facts) {
 	c.retired = archive.Indices(retired...)
 }
 
-// displaced reports an entry of the copy whose name, or that of a directory above it, the source uses for something else.
-func displaced(t *File, source *paths) bool {
-	for name := t.Path; name != ""; name = parentOf(name) {
-		if s := source.get(name); s != nil {
-			return name == t.Path || s.Kind != kindDirectory
-		}
-	}
-	return false
-}
-
-// withFilesGone reports a directory that was removed at the source together with files. That needs no history.
-func withFilesGone(dir *File, source *paths, emptied map[string]bool) bool {
-	for name := dir.Path; name != "" && source.get(name) == nil; name = parentOf(name) {
-		if emptied[name] {
-			return true
-		}
-	}
-	return false
-}
-
 // outlived reports whether an entry of the copy is changed or gone at the source.
 func (c *comparison) outlived(f *Facts, t *File, source *paths) bool {
-	return t.Kind != kindUncarried && c.wouldRetire(f, t, source)
-}
-
-// wouldRetire is outlived for an entry of any kind.
-func (c *comparison) wouldRetire(f *Facts, t *File, source *paths) bool {
+	if t.Kind == kindUncarried {
+		return false
+	}
 	if s := source.get(t.Path); s != nil {
 		return f.takes(s) && !c.has(s)
 	}
-	if m, isMail := folder.MailAt(t.Path); isMail && c.restoredMail[m] {
-		return true
-	}
 	// SQLite would apply a WAL that stays to whichever database comes, and a database that stays needs its own.
-	database := databaseOf(t, source)
-	if database != nil && !f.ignores(database) && (!f.guarded() || !c.has(database)) {
+	if database := databaseOf(t, source); database != nil {
 		return f.takes(database)
 	}
 	for dir := parentOf(t.Path); dir != ""; dir = parentOf(dir) {
@@ -256,7 +176,7 @@ func (c *comparison) wouldRetire(f *Facts, t *File, source *paths) bool {
 			return f.takes(s)
 		}
 	}
-	return f.Choice.covers(t.Path) && f.whyOnlyInCopy(t) == folder.SourceChanged && !c.unfit[t.Path]
+	return f.Choice.covers(t.Path)
 }
 
 // has reports whether the job uses what the copy has under the name of an entry of the source.
@@ -271,7 +191,7 @@ func (c *comparison) change(f *Facts, s *File) Change {
 		return Added
 	case !c.has(s):
 		return Changed
-	case f.Mend == "" && !f.isOuter(s) && f.attributesDiffer(s, t):
+	case f.Mend == "" && f.attributesDiffer(s, t):
 		return Attributes
 	}
 	return ""

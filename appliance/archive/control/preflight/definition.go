@@ -50,8 +50,7 @@ func draft(f *Facts) *pb.JobDefinition {
 			kept.Resource, kept.ContentRevision = proto.CloneOf(f.TargetTree.Header.GetResource()), f.TargetTree.Revision
 		}
 	}
-	def.Tree = &pb.TreePlan{SourceShapeRevision: h.GetShapeRevision(), AllDirectories: f.allDirectories, Live: f.live(), RenameTo: f.RenameTo,
-		OuterDirectory: f.outerDirectory}
+	def.Tree = &pb.TreePlan{SourceShapeRevision: h.GetShapeRevision(), AllDirectories: f.allDirectories, Live: f.live()}
 	if f.allDirectories && !f.ignoredDirectories.Empty() {
 		def.Tree.IgnoredDirectories = f.ignoredDirectories.Message()
 	}

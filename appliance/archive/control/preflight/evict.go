@@ -34,8 +34,6 @@ func (f *Facts) omitUnkept() {
 		switch t := there.get(s.Path); {
 		case t == nil:
 			f.leftOut[s.Index] = omission{pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "it is not in the copy"}
-		case s.captured(), t.captured():
-			f.leftOut[s.Index] = omission{pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "it is in use"}
 		case !sameContent(s, t):
 			f.leftOut[s.Index] = omission{pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "the copy has another version"}
 		}
@@ -238,4 +236,12 @@ func (f *File) worthKeeping(shared []torrent.Gap) bool {
 	}
 	fragments := f.Last-f.First <= 1 && isShared(f.First) && isShared(f.Last)
 	return f.Kind != kindPadding && (f.Completed > 0 || f.Disk > 0) && (f.Selected || f.complete() && !fragments)
+}
+
+// mayShareFilesystem allows for a size that varies, as on ZFS. Free space varies more, so it only tells a full disk from an emptier
+// one of the same size.
+func mayShareFilesystem(outbox, receive *pb.StorageEntry, need uint64) bool {
+	larger, smaller := max(outbox.GetTotalBytes(), receive.GetTotalBytes()), min(outbox.GetTotalBytes(), receive.GetTotalBytes())
+	onlyOneIsFull := outbox.GetFreeBytes() < need && receive.GetFreeBytes() > outbox.GetFreeBytes()+larger/20
+	return smaller == 0 || larger-smaller <= larger/100 && !onlyOneIsFull
 }

@@ -169,8 +169,6 @@ func stillHolds(daemon string, tree *Tree, evicted []folder.File) *pb.ErrorDetai
 			how = "is missing"
 		case t.Kind == kindUncarried:
 			how = "cannot be read"
-		case t.captured():
-			how = "is in use"
 		case !t.inFolder().Same(want) || t.Kind == kindRegular && !t.complete():
 			how = "has other content"
 		default:

@@ -42,17 +42,11 @@ func losses(f *Facts) (out term.Sentences) {
 	var t tally
 	present, linked, inodes := f.present(), f.linked(), pairing{}
 	for s := range f.SourceTree.entries {
-		if f.takes(s) {
-			t.addUnvouched(f, s)
-		}
+
 		switch _, omitted := f.leftOut[s.Index]; {
 		case omitted:
-		case f.matchesIgnore(s):
+		case f.ignores(s):
 			t.add(s, "ignored", "what is ignored stays at daemon %s", f.Source.Name)
-		case f.isForeign(s):
-			if f.Choice.covers(s.Path) {
-				t.add(s, "foreign", "what another program has added to the copy at daemon %s is restored only if you name it", f.Source.Name)
-			}
 		case s.Kind == kindUncarried:
 			t.add(s, "not_carried", "what cannot be carried is no part of the job and stays at daemon %s", f.Source.Name)
 		case f.Operation == evict && !f.takes(s) && s.Kind != kindPadding && f.SourceTree.plain():
@@ -64,12 +58,6 @@ func losses(f *Facts) (out term.Sentences) {
 			t.addLosses(f, s, linked.Contains(s.Index))
 		}
 	}
-	if f.restoresWithoutModes() {
-		out.Addf("source_no_modes", "the file system of daemon %s keeps neither modes nor owners, so existing files and directories "+
-			"keep theirs and new ones get the default mode", f.Source.Name)
-	}
-	out = append(out, f.unknownAttributes()...)
-	t.addSpared(f)
 	t.addUnkept(f)
 	for _, s := range f.losingXattrs() {
 		t.add(s, "xattrs_lost", "the ACLs or extended attributes at daemon %s are lost with the eviction", f.Source.Name)
@@ -162,10 +150,7 @@ func (t *tally) addClosed(f *Facts) {
 // addLosses notes what an entry loses on its way to the target.
 func (t *tally) addLosses(f *Facts, s *File, linked bool) {
 	target, p := f.Target.Name, f.contentRoot().GetPublishing()
-	if s.captured() {
-		t.add(s, "captured", "files that are in use are copied as they were when they were last captured")
-	}
-	if f.leadsOut(s) {
+	if s.extra().LeadsOut {
 		t.add(s, "symlinks_lead_out", "symbolic links that lead out of the content are copied as links, without what they lead to")
 	}
 	if s.extra().HardLinked {
@@ -199,7 +184,6 @@ func (t *tally) addLosses(f *Facts, s *File, linked bool) {
 	if setting == "" && o.Mode&^was.Mode != 0 {
 		t.add(s, "made_readable", "the owner gets the right to read, which daemon %s needs", target)
 	}
-	was = f.ownershipBefore(s, o)
 	if o.UID != was.UID {
 		t.add(s, "owner_changed", "daemon %s may not give files to other users, so the owner becomes user %d", target, o.UID)
 	}

@@ -117,7 +117,7 @@ func (f *Facts) mendsToSend() (list []*pb.FileFinding) {
 // toMend fetches the rotten copy, which decides the files and the destination. Of a plain tree only the rotten files are
 // requested, so that what its owner has changed stays. A torrent is requested as it is selected: pieces span its files.
 func (p *collector) toMend(ctx context.Context, f *Facts, o order) (d *pb.ErrorDetail, err error) {
-	if f.TargetResource, f.TargetTree, d, err = p.resource(ctx, &f.Target, f.Mend, false); d != nil || err != nil {
+	if f.TargetResource, f.TargetTree, d, err = p.resource(ctx, &f.Target, f.Mend); d != nil || err != nil {
 		return d, err
 	}
 	if f.TargetTree == nil {

@@ -7,7 +7,6 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/files/sniff"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/term"
 )
@@ -20,7 +19,7 @@ const (
 	Added      Change = "new"
 	Changed    Change = "changed"    // the old version goes to the target's trash
 	Gone       Change = "gone"       // at the source; the target's goes to its trash
-	Attributes Change = "attributes" // mode, owner or time alone
+	Attributes Change = "attributes" // of a directory: mode, owner or time
 	LeftOut    Change = "left_out"   // cannot be carried, or the target cannot hold it
 )
 
@@ -34,10 +33,6 @@ type PlannedFile struct {
 	Warning string      // for LeftOut the reason
 	Kind    pb.FileKind // 0 in previews of earlier releases
 	Change  Change      // "": none
-	// OldBytes is the size of the file that a refresh removes, or replaces with other content; nil: there is none.
-	OldBytes *int64
-	SHA256   [32]byte      // of that other content; zero: not known
-	Verdict  sniff.Verdict // on that other content, or on a new file that is named after a removed one
 }
 
 // RefreshSummary counts the entries of a refresh by their change, directories too.
@@ -84,8 +79,6 @@ type Summary struct {
 	Arrival     *Arrival        `json:"arrival,omitempty"`
 	Group       []GroupMember   `json:"group,omitempty"` // other torrents of the source that share files with it
 
-	// SourceAttributes is recorded for the copy when the job commits; see Facts.sourceAttributes.
-	SourceAttributes string `json:"source_attributes,omitempty"`
 }
 
 // plan lists what happens to every file, in the order of the tree, and to the directories that have a change. The
@@ -109,15 +102,7 @@ func plan(f *Facts, yield func(PlannedFile) bool) {
 		p := PlannedFile{Index: s.Index, Path: s.Path, Kind: s.Kind, Logical: s.Logical, Action: pb.DeltaAction_DELTA_ACTION_OMIT}
 		if f.Refresh && f.takes(s) {
 			p.Change = f.compared.change(f, s)
-			if t := f.compared.at.get(s.Path); t != nil && !f.compared.moved[t.SHA256] {
-				p.OldBytes = displacedBytes(s, t)
-			}
-			if p.OldBytes != nil {
-				p.SHA256 = s.vouchedDigest()
-				p.Verdict = f.judgeEdit(s)
-			} else if p.Change == Added {
-				p.Verdict = sniff.JudgeNew(s.Path, s.sniffed(), f.compared.removed)
-			}
+
 		}
 		switch o, omitted := f.leftOut[s.Index]; {
 		case omitted:
@@ -148,16 +133,9 @@ func plan(f *Facts, yield func(PlannedFile) bool) {
 			return
 		}
 	}
-	passing := f.passingMail()
 	for i := 0; f.Refresh && i < len(f.compared.gone); i++ {
 		t := f.compared.gone[i]
-		p := PlannedFile{Index: next + uint32(i), Path: t.Path, Kind: t.Kind, Logical: t.Logical, Action: pb.DeltaAction_DELTA_ACTION_OMIT, Change: Gone,
-			OldBytes: displacedBytes(nil, t)}
-		if f.compared.moved[t.SHA256] {
-			p.OldBytes, p.Warning = nil, "it was renamed or moved"
-		} else if passing[t.Path] {
-			p.OldBytes = nil
-		}
+		p := PlannedFile{Index: next + uint32(i), Path: t.Path, Kind: t.Kind, Logical: t.Logical, Action: pb.DeltaAction_DELTA_ACTION_OMIT, Change: Gone}
 		if !yield(p) {
 			return
 		}
@@ -183,8 +161,6 @@ func (f *Facts) fileWarning(s *File, occupied bool) string {
 		list = append(list, f.compared.again[s.Index])
 	}
 	switch {
-	case f.local().Contains(s.Index):
-		list = append(list, "not sent: the copy has it under its old name")
 	case occupied:
 		list = append(list, "a file of this name and size is there already; it is used if its digest is the same")
 	case s.Sparse && !f.sparseKept(f.contentRoot()):
@@ -222,9 +198,7 @@ func summarize(f *Facts) Summary {
 	present, linked := f.present(), f.linked()
 	s := Summary{Files: len(f.SourceTree.Files), Requested: f.Requested.Count(), ByIndex: f.Choice.ByIndex, Directories: f.directories.Count(),
 		HardLinks: linked.Count(), LeftOut: uint64(len(f.leftOut)), Deferred: f.deferred, ChangesOnly: f.narrowed, ReadsAll: f.readsAll()}
-	if f.compared != nil {
-		s.Deferred += f.compared.deferred
-	}
+
 	plan(f, func(p PlannedFile) bool {
 		if _, file := f.SourceTree.find(p.Index); !file {
 			return false // the files come first
@@ -242,7 +216,7 @@ func summarize(f *Facts) Summary {
 		switch p.Action {
 		case pb.DeltaAction_DELTA_ACTION_TRANSFER:
 			s.Transfer++
-			if !linked.Contains(p.Index) && !f.local().Contains(p.Index) {
+			if !linked.Contains(p.Index) {
 				s.TransferBytes += p.Logical
 			}
 		case pb.DeltaAction_DELTA_ACTION_SYNTHESIZE:
@@ -259,7 +233,6 @@ func summarize(f *Facts) Summary {
 		s.Needs = append(f.sourceNeeds(), f.targetNeeds()...)
 		s.StageMethod, s.Materialize = methodText(f.stageMethod()), methodText(f.materializeMethod())
 		s.SharesBytes, s.Arrival = f.sharesBytes(), f.arrival()
-		s.SourceAttributes = f.sourceAttributes()
 	}
 	if f.Operation != evict {
 		if mode, gaps, _ := f.partfile(); gaps > 0 {
@@ -288,12 +261,10 @@ func trimPrefix(s, prefix string) string {
 func warnings(f *Facts) (out term.Sentences) {
 	out = append(losses(f), f.groupWarning()...)
 	out = append(out, f.otherClientWarning()...)
-	out = append(out, f.restoreWarnings()...)
-	out = append(out, f.keptBranchWarning()...)
 	out = append(out, f.privateWarnings()...)
 	add := out.Addf
 	unasked := func(s *File) bool {
-		return !f.AsOf && !f.Requested.Contains(s.Index) && f.leftOut[s.Index] == omission{} && f.deferred == 0 && !f.ignores(s)
+		return !f.Requested.Contains(s.Index) && f.leftOut[s.Index] == omission{} && f.deferred == 0 && !f.ignores(s)
 	}
 	if f.deferred > 0 {
 		add("deferred", "%s are too many for this job and are not copied; run the same command again after it", human.Count(f.deferred, "more file"))
@@ -377,7 +348,7 @@ func warnings(f *Facts) (out term.Sentences) {
 			add("changed_since_commit", "the content at daemon %s has changed since its commit; it is verified again before anything is given up", f.Target.Name)
 		}
 	}
-	if f.Operation != evict && !f.AsOf && archive.Identified(f.SourceTree.Header.GetResource().GetIdentity()) && f.SourceTree.Header.GetTorrent() == nil {
+	if f.Operation != evict && archive.Identified(f.SourceTree.Header.GetResource().GetIdentity()) && f.SourceTree.Header.GetTorrent() == nil {
 		out.AddAs(term.CodeByDigests, "the content belongs to no torrent: it is verified by its digests")
 	}
 	for i, w := range out {

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"sync"
-	"time"
 
 	"github.com/google/uuid"
 
@@ -40,10 +39,6 @@ type Options struct {
 	Clock     clock.Clock // nil: the system's
 	// Upkeep runs retention in small slices beside other writes; nil: the ordinary store.
 	Upkeep store.Lane
-	// Suspect has a folder scrubbed whose files differ from another copy's under the same size and mtime.
-	Suspect func(ctx context.Context, d archive.DaemonRef, resourceID string, files []*pb.FileFinding) error
-	// Selected tells which folders of a source get copies, so that files which were moved there are no loss. nil: all do.
-	Selected func(tx store.Reader, source uuid.UUID) (func(*pb.ResourceSummary) bool, error)
 	// Trouble is told of a preview that could not be stored. May be nil.
 	Trouble func(error)
 }
@@ -57,8 +52,6 @@ const (
 	maxQueued = 64
 	// fileSlice is how many planned files one transaction stores.
 	fileSlice = 1000
-	// freshFor is how long the preview of a live job stands for its preflight.
-	freshFor = time.Minute
 )
 
 // PreviewKey is the key under which those who wait for a preview are woken.
@@ -246,7 +239,7 @@ func (p *Preflight) Run(ctx context.Context) error {
 func (p *Preflight) make(ctx context.Context, t task) error {
 	collector := &collector{Preflight: p, patient: true}
 	defer collector.close()
-	f, detail, err := collector.collectPatiently(ctx, t.o)
+	f, detail, err := collector.collect(ctx, t.o)
 	if err != nil && ctx.Err() != nil {
 		return err
 	}
@@ -267,11 +260,6 @@ func (p *Preflight) make(ctx context.Context, t task) error {
 		stated.describe(f)
 		stated.PlanSHA256 = planDigest(f)
 	}
-	if detail == nil && f.live() && !stated.Baseline.foreign() { // its job may start without another look at the trees
-		if err := p.remember(ctx, f); err != nil {
-			return err
-		}
-	}
 	stated.Summary.Patterns = t.o.patterns
 	stated.SourceRev, stated.TargetRev = f.revisions()
 	return p.finish(ctx, t, &stated, def, detail)
@@ -289,7 +277,7 @@ func (p *Preflight) storeFiles(ctx context.Context, no int64, f *Facts) (err err
 		return err == nil
 	}
 	plan(f, func(file PlannedFile) bool {
-		if f.guarded() && file.Change == "" && file.Action != pb.DeltaAction_DELTA_ACTION_TRANSFER {
+		if f.live() && file.Change == "" && file.Action != pb.DeltaAction_DELTA_ACTION_TRANSFER {
 			return true // a daily job would store the whole folder each time
 		}
 		slice = append(slice, file)
@@ -310,7 +298,6 @@ func (p *Preflight) finish(ctx context.Context, t task, stated *Preview, def *pb
 		v.FinishedAt = tx.Now()
 		v.SourceRev, v.TargetRev, v.PlanSHA256 = stated.SourceRev, stated.TargetRev, stated.PlanSHA256
 		v.Summary, v.Warnings, v.WarningCodes = stated.Summary, stated.Warnings, stated.WarningCodes
-		v.Baseline = stated.Baseline
 		if detail != nil {
 			v.State, v.Error = Failed, detail
 		} else {
@@ -346,9 +333,6 @@ func (p *Preflight) Check(ctx context.Context, c job.Check) (job.Outcome, error)
 		if err != nil {
 			return outcome(asDetail(err)), notOfJob(err)
 		}
-		if v.Draft.GetTree().GetLive() && !v.Baseline.foreign() && !v.Baseline.LastCopies && p.o.Clock.Now().Sub(v.FinishedAt) < freshFor {
-			return job.Outcome{Definition: v.Draft}, nil
-		}
 		o.previewed = &v
 	}
 	collector := &collector{Preflight: p}
@@ -364,8 +348,7 @@ func (p *Preflight) Check(ctx context.Context, c job.Check) (job.Outcome, error)
 	if detail := checkDefinitionSize(f, def); detail != nil {
 		return outcome(detail), nil
 	}
-	if err := cmp.Or(p.remember(ctx, f), p.rememberEvicted(ctx, f, c.JobNo), p.rememberRestored(ctx, f, c.JobNo),
-		p.rememberLastCopies(ctx, f, c.JobNo)); err != nil {
+	if err := cmp.Or(p.remember(ctx, f), p.rememberEvicted(ctx, f, c.JobNo), p.rememberRestored(ctx, f, c.JobNo)); err != nil {
 		return job.Outcome{}, err
 	}
 	return job.Outcome{Definition: def}, nil

@@ -40,7 +40,6 @@ type Preview struct {
 	FinishedAt time.Time
 
 	WarningCodes []string // one for each warning
-	Baseline     Baseline
 
 	Name string // of the content, if its source has shown it; set by Try alone
 
@@ -52,7 +51,6 @@ type Preview struct {
 func (p *Preview) describe(f *Facts) {
 	p.Summary = summarize(f)
 	p.describeGroup(f)
-	p.Baseline = baselineOf(f)
 	all := warnings(f)
 	p.Warnings, p.WarningCodes = all.Texts(), all.Codes()
 }

@@ -148,7 +148,6 @@ const previewSelect = `SELECT preview_no, id, operation, request, state, created
 type storedSummary struct {
 	Summary
 	WarningCodes []string `json:"warning_codes,omitempty"`
-	Baseline     Baseline `json:"baseline,omitzero"`
 }
 
 func scanPreview(row *store.Row) (p Preview, err error) {
@@ -169,7 +168,6 @@ func scanPreview(row *store.Row) (p Preview, err error) {
 		return p, err
 	}
 	p.Summary, p.WarningCodes = stored.Summary, term.PadCodes(stored.WarningCodes, p.Warnings)
-	p.Baseline = stored.Baseline
 	if draft != nil {
 		p.Draft = &pb.JobDefinition{}
 		if _, err := archive.ReadStored(draft, p.Draft); err != nil {
@@ -231,21 +229,8 @@ func PreviewFiles(tx store.Reader, previewNo, after int64, limit int, changes ..
 		previewNo, after, len(changes), only, limit)
 }
 
-// ChangedFiles returns the files that a refresh adds, removes or replaces, with only their path, change, sizes and digest.
-func ChangedFiles(tx store.Reader, previewNo int64) ([]PlannedFile, error) {
-	return store.All(tx, func(row *store.Row) (f PlannedFile, err error) {
-		var logical int64
-		var digest []byte
-		err = row.Scan(&f.Path, &f.Change, &logical, &f.OldBytes, &digest, &f.Verdict)
-		copy(f.SHA256[:], digest)
-		f.Logical = uint64(logical)
-		return f, err
-	}, `SELECT path, change, logical_bytes, old_bytes, sha256, verdict FROM archive_preview_files INDEXED BY archive_preview_files_changed
-		WHERE preview_no = ? AND change <> '' AND (change = 'new' OR old_bytes IS NOT NULL)`, previewNo)
-}
-
 func insertPreview(tx *store.Tx, p *Preview) error {
-	summary, err := store.JSONText(storedSummary{p.Summary, p.WarningCodes, p.Baseline})
+	summary, err := store.JSONText(storedSummary{p.Summary, p.WarningCodes})
 	if err != nil {
 		return err
 	}
@@ -264,7 +249,7 @@ func updatePreview(tx *store.Tx, p *Preview) error {
 	if err != nil {
 		return err
 	}
-	summary, err := store.JSONText(storedSummary{p.Summary, p.WarningCodes, p.Baseline})
+	summary, err := store.JSONText(storedSummary{p.Summary, p.WarningCodes})
 	if err != nil {
 		return err
 	}
@@ -281,19 +266,12 @@ func updatePreview(tx *store.Tx, p *Preview) error {
 	return err
 }
 
-var sqlInsertFiles = store.NewInsert("archive_preview_files", "preview_no, file_index, path, action, method, logical_bytes, warning, kind, change, old_bytes, sha256, verdict", 1, "")
+var sqlInsertFiles = store.NewInsert("archive_preview_files", "preview_no, file_index, path, action, method, logical_bytes, warning, kind, change", 1, "")
 
 func insertFiles(tx *store.Tx, previewNo int64, files []PlannedFile) error {
 	return store.ExecMany(tx, sqlInsertFiles, []any{previewNo}, files, func(args []any, f PlannedFile) []any {
-		var old, digest any
-		if f.SHA256 != [32]byte{} {
-			digest = f.SHA256[:]
-		}
-		if f.OldBytes != nil {
-			old = *f.OldBytes
-		}
-		return append(args, int64(f.Index), f.Path, int32(f.Action), int32(f.Method), int64(f.Logical), f.Warning, int32(f.Kind), string(f.Change), old, digest,
-			string(f.Verdict))
+
+		return append(args, int64(f.Index), f.Path, int32(f.Action), int32(f.Method), int64(f.Logical), f.Warning, int32(f.Kind), string(f.Change))
 	}, nil)
 }
 
@@ -308,31 +286,4 @@ func prunePreviews(tx *store.Tx, before time.Time, limit int) (int64, error) {
 		WHERE job_no IS NULL AND state <> 'running' AND created_at < ?
 			AND preview_no NOT IN (SELECT preview_no FROM archive_held_refreshes) ORDER BY preview_no LIMIT ?)`, before, limit)
 	return res.RowsAffected(), err
-}
-
-// selectHeldFor returns the other folders in which the held refreshes of a resource have found its files altered.
-func selectHeldFor(tx store.Reader, resourceID string) ([]string, error) {
-	return store.Column[string](tx, `SELECT DISTINCT a.value ->> 'folder'
-		FROM archive_held_refreshes h CROSS JOIN archive_previews p USING (preview_no), json_each(p.summary, '$.baseline.altered') a
-		WHERE h.resource_id = ? AND a.value ->> 'folder' IS NOT NULL`, resourceID)
-}
-
-// selectChangedSince returns the resources of a daemon that were listed with other files after a copy last was.
-func selectChangedSince(tx store.Reader, daemonNo, copyDaemonNo int64, copyID string) ([]string, error) {
-	return store.Column[string](tx, `SELECT resource_id FROM daemon_resources WHERE daemon_no = ? AND absent = 0
-		AND changed_query > (SELECT changed_query FROM daemon_resources WHERE daemon_no = ? AND resource_id = ?)`, daemonNo, copyDaemonNo, copyID)
-}
-
-// orphan is a policy's copy of a folder that its source no longer lists.
-type orphan struct{ resourceID, name string }
-
-func selectOrphans(tx store.Reader, sourceNo, targetNo int64) ([]orphan, error) {
-	return store.All(tx, func(row *store.Row) (o orphan, err error) {
-		err = row.Scan(&o.resourceID, &o.name)
-		return o, err
-	}, `SELECT DISTINCT k.resource_id, k.name FROM archive_comparisons c
-		CROSS JOIN daemon_resources k ON k.daemon_no = c.copy_daemon_no AND k.resource_id = c.copy_resource_id AND k.absent = 0
-		WHERE c.daemon_no = ? AND c.copy_daemon_no = ? AND c.policy_no <> 0 AND c.job_no = 0 AND NOT EXISTS (SELECT 1 FROM daemon_resources r
-			WHERE r.daemon_no = c.daemon_no AND r.resource_id = c.resource_id AND r.absent = 0)
-		ORDER BY k.resource_id`, sourceNo, targetNo)
 }

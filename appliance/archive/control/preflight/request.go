@@ -1,7 +1,6 @@
 package preflight
 
 import (
-	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -43,10 +42,8 @@ func validRequest(r job.Request, patterns []string) error {
 		return fault.Field("evict_after", "only a transfer can be followed by an eviction")
 	case r.Refresh && r.Operation != transfer:
 		return fault.Field("refresh", "only a transfer can refresh a copy")
-	case archive.IsAsOf(r.ResourceID) && (r.Operation != transfer || r.EvictAfter):
-		return fault.Field("resource_id", "an earlier state of a folder can only be copied")
-	case r.RenameTo != "" && (r.Operation != adopt || strings.Contains(r.RenameTo, "/") || pathrule.CheckSpelled(r.RenameTo) != nil):
-		return fault.Field("rename_to", "must be one name, and only an adoption takes it")
+	case r.Refresh && r.Mend == "" && r.Origin.Policy != uuid.Nil:
+		return fault.Field("refresh", "a policy refreshes folders by snapshots, not by jobs")
 	case r.Requested != nil && len(patterns) > 0:
 		return fault.Field("files", "choose files by index or by pattern, not by both")
 	case r.MaxVerifyAge < 0 || r.MaxVerifyAge > 24*time.Hour:

@@ -32,10 +32,8 @@ func (f *Facts) resolve() {
 	f.skipIgnored()
 	switch f.Operation {
 	case transfer:
-		f.takeRestoredDirectories()
 		f.skipUnwantedLinks()
 		f.omitUnfit()
-		f.omitProtected()
 		f.omitDiffering()
 	case evict:
 		f.omitUnkept()

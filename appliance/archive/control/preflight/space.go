@@ -58,11 +58,6 @@ func (r *RouteFacts) shared() bool {
 	return r.Message.GetKind() == pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY || r.Way == pb.RouteWay_ROUTE_WAY_SHARED_DIRECTORY
 }
 
-// fetched reports whether the target asks for each file, so that it can do without those that it has.
-func (r *RouteFacts) fetched() bool {
-	return r.Way == pb.RouteWay_ROUTE_WAY_TARGET_DIALS || r.Way == pb.RouteWay_ROUTE_WAY_SOURCE_DIALS || r.Way == pb.RouteWay_ROUTE_WAY_RELAYED
-}
-
 // bringsLinkable reports whether a file is carried whose inode the target can take as it is.
 func (f *Facts) bringsLinkable() bool {
 	for index := range f.delta().Minus(f.linked()).All() {
@@ -165,7 +160,6 @@ func (f *Facts) targetNeeds() []Need {
 		KeepFree: keep, FreeBytes: receive.GetFreeBytes()}
 	second := Need{Daemon: f.Target.Name, RootID: content.GetRootId(), Kind: "content", KeepFree: keep, FreeBytes: content.GetFreeBytes()}
 	if sameFilesystem(receive, content) && content.GetProfile().GetSupportsHardlink() {
-		first.Bytes -= min(first.Bytes, f.bytesOf(f.local().Minus(f.linked()), receive))
 	}
 	if copies(f.materializeMethod()) {
 		second.Bytes = f.deltaBytes(content)
@@ -244,7 +238,7 @@ func checkSourceSpace(f *Facts) *pb.ErrorDetail {
 		return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "allow COPY_SPARSE too",
 			fmt.Sprintf("none of the stage methods works between the content and the outbox root of daemon %s", f.Source.Name))
 	}
-	return f.spareTheCopy(enough(f.sourceNeeds()))
+	return enough(f.sourceNeeds())
 }
 
 // enough checks that every root has room for its needs.

@@ -8,7 +8,6 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/folder"
-	"signalbox/appliance/archive/files/sniff"
 	"signalbox/appliance/archive/files/xattr"
 )
 
@@ -38,10 +37,8 @@ type File struct {
 	LinkGroup   uint32
 	Kind        pb.FileKind
 	Present     pb.DiskPresence
-	Class       sniff.Class
 	Selected    bool
 	Sparse      bool
-	Accepted    bool // its bytes replaced others of the same size and mtime on purpose
 }
 
 // extras are what few entries have.
@@ -49,7 +46,6 @@ type extras struct {
 	LinkText   string
 	Note       string
 	Xattrs     xattr.Digests
-	Outside    pb.OutsideChange
 	Busy       bool
 	LeadsOut   bool // a symbolic link that leaves its tree
 	HardLinked bool // a symbolic link with several names
@@ -66,10 +62,10 @@ func (f *File) extra() extras {
 func fileOf(e *pb.FileEntry) File {
 	f := File{Path: e.GetPath(), Logical: e.GetLogicalBytes(), Allocated: e.GetAllocatedBytes(), Completed: e.GetCompletedBytes(),
 		Disk: e.GetDiskBytes(), Index: e.GetIndex(), First: e.GetFirstPiece(), Last: e.GetLastPiece(), Links: e.GetLinkCount(),
-		Kind: e.GetKind(), Present: e.GetPresent(), Selected: e.GetSelected(), Sparse: e.GetSparse(), Accepted: e.GetAccepted(),
-		LinkGroup: e.GetLinkGroup(), Class: sniff.ClassOf(e.GetContentClass())}
+		Kind: e.GetKind(), Present: e.GetPresent(), Selected: e.GetSelected(), Sparse: e.GetSparse(),
+		LinkGroup: e.GetLinkGroup()}
 	x := extras{LinkText: e.GetLinkText(), Note: e.GetNote(), LeadsOut: e.GetLinkText() != "" && e.GetSymlinkTarget() == ""}
-	x.Outside, x.Busy, x.Xattrs = e.GetOutsideChange(), e.GetBusy(), xattr.DigestsOf(e)
+	x.Busy, x.Xattrs = e.GetBusy(), xattr.DigestsOf(e)
 	if f.Kind == kindSymlink { // it holds no bytes that other names would keep
 		x.HardLinked, f.Links = f.Links > 1, 0
 	}
@@ -86,8 +82,6 @@ func fileOf(e *pb.FileEntry) File {
 	}
 	return f
 }
-
-func (f *File) sniffed() sniff.State { return sniff.State{Class: f.Class, Size: f.Logical} }
 
 // complete reports whether all bytes of the file are there and proven.
 func (f *File) complete() bool {
@@ -136,9 +130,6 @@ type Tree struct {
 	Files    []File // ascending by index
 	Others   []File // directories and what cannot be carried, with the indices that follow
 
-	// Of the files, made when they are first needed.
-	byDigest []*File
-	stamps   map[folder.Stamp]int32
 }
 
 // find returns the file of an index.
@@ -170,12 +161,6 @@ func (t *Tree) top() string {
 // plain reports whether there is a tree, and it is of no torrent.
 func (t *Tree) plain() bool {
 	return t != nil && t.Header.GetTorrent() == nil && t.Header.GetResource().GetIdentity().GetTreeFingerprint() != ""
-}
-
-// isListedAs reports a summary of a folder with the same files, attributes and exceptions.
-func (t *Tree) isListedAs(s *pb.ResourceSummary) bool {
-	return s.GetContentRevision() == t.Revision && s.GetProblem() == "" &&
-		s.GetAttributesRevision() != "" && s.GetAttributesRevision() == t.Header.GetAttributesRevision()
 }
 
 // add appends an entry as a daemon told it.

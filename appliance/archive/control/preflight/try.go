@@ -35,7 +35,7 @@ func (p *Preflight) Try(ctx context.Context, req job.Request) (Preview, error) {
 	begun := p.o.Clock.Now()
 	collector := &collector{Preflight: p, patient: true}
 	defer collector.close()
-	f, detail, err := collector.collectPatiently(ctx, o)
+	f, detail, err := collector.collect(ctx, o)
 	if err != nil {
 		return Preview{}, err
 	}

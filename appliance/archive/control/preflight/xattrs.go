@@ -34,7 +34,7 @@ func (f *Facts) storable(s *File) xattr.Digests {
 // restore does not.
 func (f *Facts) xattrsDiffer(s, t *File) bool {
 	want, have := f.storable(s), t.extra().Xattrs
-	return !have.Covers(want) || have.ACL != want.ACL && f.carriesACL(s) && !f.AsOf
+	return !have.Covers(want) || have.ACL != want.ACL && f.carriesACL(s)
 }
 
 // losingXattrs lists the entries of an eviction or a move whose ACLs or extended attributes would exist nowhere afterwards.

@@ -31,7 +31,7 @@ func (c *record) compareDigest(root *beneath.Root, f, now *file) bool {
 	f.Other = ""
 	switch verdict := f.judge(now, folder.Clues{InUse: func() bool { return c.writtenSilently(root, f) }}); {
 	case verdict == folder.Busy:
-		f.SHA256, f.Accepted = now.SHA256, true
+		f.SHA256 = now.SHA256
 		delete(c.Findings, f.Path)
 		return true
 	case verdict == folder.Corrupt && c.plain():

@@ -45,7 +45,6 @@ func (f *follower) follow(stored parts) (unread int, err error) {
 	if err := stored(f.part); err != nil {
 		return 0, err
 	}
-	f.Suspects = nil
 	if !f.plain() || f.unlisted > 0 && f.Tree != "" {
 		return f.unread + f.unlisted, nil
 	}
@@ -158,7 +157,6 @@ func (f *follower) file(e *pb.FileEntry, was file, recorded bool) (out file, kee
 		if digest != "" {
 			out.SHA256 = digest
 		}
-		out.Accepted = was.judge(&out, folder.Clues{}) == folder.Corrupt || was.Accepted && was.SHA256 == out.SHA256
 		delete(f.Findings, out.Path)
 	case recorded && (f.plain() || e.GetSelected()) && !(whole && f.edited(&was, verdict)):
 		out = was
@@ -172,7 +170,6 @@ func (f *follower) file(e *pb.FileEntry, was file, recorded bool) (out file, kee
 	}
 	if !read {
 		f.unread++
-		f.applySuspect(&out, &now)
 		f.compareDigest(f.root, &out, &now)
 	}
 	return out, true, nil

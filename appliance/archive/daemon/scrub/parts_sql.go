@@ -31,12 +31,6 @@ func selectPart(tx store.Reader, id, from string) (files []file, err error) {
 	return files, err
 }
 
-// selectAcceptedParts returns where the parts begin that have an accepted file.
-func selectAcceptedParts(tx store.Reader, id string) ([]string, error) {
-	return store.Column[string](tx, `SELECT first_path FROM copy_files INDEXED BY copy_files_accepted
-		WHERE resource_id = ? AND instr(files, '"a":true') > 0`, id)
-}
-
 // putFiles stores the changes to the parts of a record.
 func putFiles(tx *store.Tx, c *record) error {
 	p := &c.pending

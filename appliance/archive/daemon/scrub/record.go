@@ -41,8 +41,6 @@ type state struct {
 	Problem   string             `json:"problem,omitempty"`
 	Gone      bool               `json:"gone,omitempty"`
 	Place     *place             `json:"place,omitempty"` // of the scrub that has begun
-	// Suspects are the files, by path, that control found different in another copy. The next scrub takes them into the record.
-	Suspects map[string]suspect `json:"suspects,omitempty"`
 	// Sent: a job has copied the folder from here. A reading that is made later takes this over.
 	Sent bool `json:"sent,omitempty"`
 }
@@ -82,14 +80,12 @@ type file struct {
 	SHA256 string `json:"h,omitempty"` // empty: only the torrent's pieces tell
 	// Other is the digest that the backend now has under the same size and time, if it differs. Only in a plain tree.
 	Other string `json:"o,omitempty"`
-	// Accepted: a user, or a job that a user allowed, put these bytes in place of others of the same size and time.
-	Accepted bool `json:"a,omitempty"`
 	// Began is how it was when the last scrub began.
 	Began fileStat `json:"b,omitzero"`
 }
 
 func (f *file) version() folder.Version {
-	return folder.Version{Path: f.Path, Size: f.Size, Mtime: time.Unix(0, f.Mtime), Digest: f.SHA256}
+	return folder.Version{Size: f.Size, Mtime: time.Unix(0, f.Mtime), Digest: f.SHA256}
 }
 
 // judge says what has become of a recorded file.

@@ -7,7 +7,6 @@ import (
 	"path"
 	"slices"
 
-	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
@@ -23,31 +22,6 @@ func (m *build) dressDir(name, final string) (beneath.Stat, error) {
 		source = &pb.Ownership{Mode: uint32(mode) | 0o700, Uid: source.GetUid(), Gid: source.GetGid()}
 	}
 	return m.w.dress(m.to, name, source, nil)
-}
-
-// dressNewDir is dressDir for a directory that is published by itself. That of a restore beside a folder has no original, so it
-// goes to the owner of the directory that it is made in, who has to move files out of it and delete it.
-func (m *build) dressNewDir(name, final string) (beneath.Stat, error) {
-	if m.dirs[final] == nil && archive.IsRestoredDir(m.job.Definition.GetDestination().GetRelativeDir()) {
-		parent, err := nearestAbove(m.to, final)
-		if err != nil {
-			return parent, err
-		}
-		if st, err := m.w.own(m.to, name, &pb.Ownership{Uid: parent.UID, Gid: parent.GID}); err != nil {
-			return st, err
-		}
-	}
-	return m.dressDir(name, final)
-}
-
-// nearestAbove describes the innermost directory above a name that exists.
-func nearestAbove(r *beneath.Root, name string) (beneath.Stat, error) {
-	for dir := path.Dir(name); dir != "."; dir = path.Dir(dir) {
-		if st, there, err := found(r, dir); there || err != nil {
-			return st, err
-		}
-	}
-	return r.Lstat(".")
 }
 
 // makeWorkDir makes a directory of the content in the work area, and those above it.

@@ -232,7 +232,7 @@ func (m *build) someDirs(ctx context.Context, some []daemon.JournalEntry) error 
 		if err := m.to.Mkdir(some[i].TempName, m.w.dirMode()); err != nil {
 			return err
 		}
-		st, err := m.dressNewDir(some[i].TempName, some[i].Name)
+		st, err := m.dressDir(some[i].TempName, some[i].Name)
 		if err != nil {
 			return err
 		}
@@ -274,7 +274,7 @@ func (m *build) plainDir(ctx context.Context, e daemon.JournalEntry) (daemon.Jou
 	if err != nil {
 		return e, err
 	}
-	st, err := m.dressNewDir(e.Name, e.Name)
+	st, err := m.dressDir(e.Name, e.Name)
 	return identify(e, st), err
 }
 

@@ -4,15 +4,11 @@ package work_test
 
 import (
 	"errors"
-	"fmt"
-	"maps"
 	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive"
@@ -58,9 +54,9 @@ var oldVersions = []string{"edited", "ro/gone", "was-file", "was-dir/ro/x", "was
 func refreshing(t *testing.T) (*rig, map[string]line) {
 	r := newRig(t)
 	t.Cleanup(r.discard)
-	r.dst.plant(old, "same=s", "link>same", "edited=old", "ro/gone=g", "was-file=f", "was-dir/ro/x=x", "was-link>ro", "empty/")
+	r.dst.plant(old, "edited=old", "ro/gone=g", "was-file=f", "was-dir/ro/x=x", "was-link>ro", "empty/")
+	r.dst.plant(old.Add(time.Hour), "same=s", "link>same")
 	r.src.plant(old.Add(time.Hour), "same=s", "link>same", "edited=new", "ro/twin+same", "was-file/ro/y=y", "was-dir=d", "was-link/gone=g", "fresh/")
-	must(t, os.Chmod(r.src.at("content", "t/same"), 0o600))
 	r.refresh([]string{"same", "link"}, append([]string{"was-dir", "was-dir/ro", "empty"}, oldVersions...))
 	return r, r.dst.portrait()
 }
@@ -72,26 +68,6 @@ func (r *rig) oldVersionsKept(had map[string]line) {
 		if got, want := trash["t/"+name], had["t/"+name]; got.sum != want.sum || got.mode != want.mode || got.mtime != want.mtime {
 			r.t.Errorf("the old version of %s is %+v, was %+v", name, got, want)
 		}
-	}
-}
-
-// asBefore checks the folder as of a time before the job.
-func (r *rig) asBefore(had map[string]line) {
-	r.t.Helper()
-	tree, left := r.tree(r.dst, archive.AsOf(r.def.GetTree().GetRefresh().GetResourceId(), time.Unix(1, 0))), maps.Clone(had)
-	for _, list := range []backend.FileList{tree.Files, tree.Others} {
-		for i := range list.Len() {
-			e := list.Entry(i)
-			was, existed := left[e.GetPath()]
-			delete(left, e.GetPath())
-			mtime := unix.NsecToTimespec(e.GetMtime().AsTime().UnixNano())
-			if !existed || uint32(was.mode.Perm()) != e.GetOwnership().GetMode()&0o777 || !strings.Contains(was.link, fmt.Sprint(mtime)) {
-				r.t.Errorf("the earlier folder has %v, and had %+v", e, was)
-			}
-		}
-	}
-	if len(left) > 0 {
-		r.t.Errorf("the earlier folder lacks %v", left)
 	}
 }
 
@@ -123,7 +99,6 @@ func TestRefreshKilledAtEveryPoint(t *testing.T) {
 		r, had := refreshing(t)
 		r.survive(stop, materialize, verifying, commit)
 		r.refreshed(had)
-		r.asBefore(had)
 		return r
 	})
 }
@@ -247,27 +222,6 @@ func TestRefreshOfASingleFile(t *testing.T) {
 	r.steps(materialize, verifying)
 	same(t, "refreshed", r.dst.portrait(), r.src.portrait())
 	r.cancelledTo(had)
-}
-
-func TestRefreshOfAttributesMakesNoTrash(t *testing.T) {
-	r := newRig(t)
-	r.src.plant(old.Add(time.Hour), "a=a")
-	r.dst.plant(old, "a=a")
-	r.refresh([]string{"a"}, nil)
-	r.steps(materialize, verifying, commit)
-	r.close()
-	same(t, "refreshed", r.dst.portrait(), r.src.portrait())
-	r.noLeftovers()
-}
-
-func TestRefreshLeavesAnInodeWithNamesOutside(t *testing.T) {
-	r, _ := refreshing(t)
-	must(t, os.Link(r.dst.at("content", "t/same"), r.dst.at("content", "snapshot")))
-	had := listing(t, r.dst.paths["content"])["snapshot"]
-	r.fails(materialize, pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT)
-	if got := listing(t, r.dst.paths["content"])["snapshot"]; got != had {
-		t.Errorf("%+v, was %+v", got, had)
-	}
 }
 
 // An editor has saved a as a new file and kept the old inode, which the copy shares, as its backup.

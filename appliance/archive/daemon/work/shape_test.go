@@ -301,18 +301,6 @@ func TestVerifyAndCommitProveTheShape(t *testing.T) {
 	}
 }
 
-func TestVerifyProvesWhatARefreshKept(t *testing.T) {
-	for _, name := range []string{"t", "t/a"} {
-		r := newRig(t)
-		r.src.plant(old, "a=1")
-		r.dst.plant(old, "a=1")
-		r.refresh([]string{"a"}, nil)
-		r.steps(materialize, verifying)
-		must(t, os.Chmod(r.dst.at("content", name), 0o777))
-		r.fails(verifying, pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE)
-	}
-}
-
 func TestStageRefusesAnotherShape(t *testing.T) {
 	for _, during := range []bool{false, true} {
 		r := everyKind(t).copyTree()
@@ -335,4 +323,14 @@ func TestLinksAtTheTargetAreNotFollowed(t *testing.T) {
 		r.fails(materialize, code)
 		same(t, link, r.dst.portrait(), had)
 	}
+}
+
+func TestVerifyProvesTheDirectoriesThatARefreshKept(t *testing.T) {
+	r := newRig(t)
+	r.src.plant(old, "a=1")
+	r.dst.plant(old, "a=1")
+	r.refresh([]string{"a"}, nil)
+	r.steps(materialize, verifying)
+	must(t, os.Chmod(r.dst.at("content", "t"), 0o777))
+	r.fails(verifying, pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE)
 }

@@ -3,8 +3,6 @@
 package beneath
 
 import (
-	"context"
-
 	"golang.org/x/sys/unix"
 )
 
@@ -32,18 +30,6 @@ func stopReadahead(int)                                 {}
 func readAhead(int)                                     {}
 func dropPages(int, int64, int64)                       {}
 func freshStat(int, string) (Stat, error)               { return Stat{}, unix.ENOSYS }
-
-// Watch needs Linux.
-type Watch struct{}
-
-// NewWatch fails.
-func NewWatch(context.Context, ...*Root) (*Watch, error) { return nil, unix.ENOSYS }
-
-// Changed has no evidence here.
-func (*Watch) Changed() bool { return true }
-
-// Close does nothing.
-func (*Watch) Close() {}
 
 // InUse has no evidence here.
 func (r *Root) InUse(string) bool { return false }

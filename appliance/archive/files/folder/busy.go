@@ -2,9 +2,6 @@ package folder
 
 import "strings"
 
-// NoteCaptured is the note of a regular file that is served as it was at its mtime (archive 10.5).
-const NoteCaptured = "captured"
-
 // The suffixes of the files that SQLite keeps beside a database.
 const (
 	WAL     = "-wal"

@@ -13,12 +13,6 @@ import (
 // Terms are what a comparison goes by, beside the two listings.
 type Terms struct {
 	Ignore Ignore
-	// AddOnly: files of the copy are never replaced.
-	AddOnly bool
-	// Mirrors: the directories of a folder are copied even if all its files are ignored.
-	Mirrors bool
-	// Renamed: the copy has another name than the source. Both listings then need their attributes.
-	Renamed bool
 	// Root is the content root of the copy, and Top the copy's path below it. Root may be nil.
 	Root *pb.StorageEntry
 	Top  string
@@ -33,8 +27,6 @@ type comparison struct {
 	mirrored     PathSet
 	wanted       []File          // missing or edited
 	clashing     map[string]bool // paths that the copy's file system takes for an earlier one
-	accountedFor int             // files that blameCopy has found for the first time
-	isEmpty      bool            // the source has no file to copy
 }
 
 // Compare judges a copy file by file, and brings its history up to date. A copy without a history is adopted if it shares a file
@@ -45,7 +37,6 @@ func Compare(source, copied *Listing, terms Terms, history *History) Difference 
 	}
 	c := &comparison{source: source, copy: copied, terms: terms, history: history}
 	c.findClashes()
-	c.isEmpty = !slices.ContainsFunc(source.Files, func(f File) bool { return !terms.Ignore.Ignores(f.Path, false) })
 	ours, theirs := source.Files, copied.Files
 	for len(ours)+len(theirs) > 0 {
 		switch {
@@ -65,31 +56,14 @@ func Compare(source, copied *Listing, terms Terms, history *History) Difference 
 			c.skip(s)
 		}
 	}
-	onlyIgnored := terms.Mirrors && c.Same+c.Lacking()+c.Others()+c.Skipped.Count+c.Unfit.Count == 0
-	if (onlyIgnored || len(source.Files)+len(copied.Files)+c.Busy.Count == 0) && len(source.Directories) > 0 && len(copied.Directories) > 0 {
+	if len(source.Files)+len(copied.Files)+c.Busy.Count == 0 && len(source.Directories) > 0 && len(copied.Directories) > 0 {
 		c.Same++ // without files, the directory itself is what the copy holds
 	}
-	c.blameBoth()
-	c.mirrorDirectories()
 	c.compareDigests()
 	c.Adopted = history.Adopted || c.Conflicts.Count == 0 && (c.Same > 0 || c.Others() == 0)
 	c.mirrored.Seal()
 	history.Adopted, history.Mirrored, history.MirrorsAll = c.Adopted, c.mirrored, false
 	return c.Difference
-}
-
-// mirrorDirectories remembers those that both sides have, for as long as either has them.
-func (c *comparison) mirrorDirectories() {
-	for _, d := range c.source.Directories {
-		if _, copied := c.copy.directory(d.Path); copied || c.history.Mirrored.HasDirectory(d.Path) {
-			c.mirrored.AddDirectory(d.Path)
-		}
-	}
-	for _, d := range c.copy.Directories {
-		if c.history.HasDirectory(d.Path) {
-			c.mirrored.AddDirectory(d.Path)
-		}
-	}
 }
 
 func (c *comparison) skip(s Skip) {
@@ -99,16 +73,6 @@ func (c *comparison) skip(s Skip) {
 	}
 	if strings.HasPrefix(s.Why, NoteUnreadable) || strings.HasPrefix(s.Why, NoteUnreadableDirectory) {
 		c.Unreadable.Add(s.Path, 0)
-	}
-	if strings.HasPrefix(s.Why, NoteSocket) || strings.HasPrefix(s.Why, NotePipe) || strings.HasPrefix(s.Why, NoteDevice) {
-		c.Special++
-	}
-}
-
-func (c *comparison) unfit(f File) {
-	c.Unfit.Add(f.Path, f.Size)
-	if f.Kind != Symlink {
-		c.UnfitFiles.Add(f.Path, f.Size)
 	}
 }
 
@@ -126,13 +90,11 @@ func (c *comparison) ignores(f File) bool {
 func (c *comparison) onlyAtSource(f File) {
 	if c.history.Mirrored.Has(f.Path) { // a job may be bringing it
 		c.mirrored.Add(f.Path)
-		c.keepClass(f.Path)
 	}
-	c.keepFormerClasses(f)
 	switch {
 	case c.ignores(f):
 	case !c.fits(f):
-		c.unfit(f)
+		c.Unfit.Add(f.Path, f.Size)
 	case skips(c.copy.Skipped, f.Path):
 		c.Blocked.Add(f.Path, f.Size)
 	default:
@@ -160,45 +122,28 @@ func (c *comparison) lacks(f File, replaced []File) {
 		group = &c.Missing
 	}
 	for _, there := range replaced {
-		switch c.history.WhyInTheWay(there) {
-		case WasEvicted:
+		switch {
+		case c.history.IsEvicted(there):
 			c.Reused.Add(f.Path, f.Size)
 			return
-		case Foreign:
+		case !c.history.Follows(there):
 			group = &c.Conflicts
 		}
 	}
 	group.Add(f.Path, f.Size)
-	if group != &c.Conflicts {
-		c.blameCopy(f, replaced)
-	}
 	c.wanted = append(c.wanted, f)
 }
 
 func (c *comparison) inBoth(f, copied File) {
 	if f.Same(copied) || c.history.Follows(copied) {
 		c.mirrored.Add(f.Path)
-	} else if c.history.IsLeftover(copied) {
-		c.mirrored.AddLeftover(f.Path)
 	}
-	if !f.Same(copied) {
-		c.keepSeen(copied)
-		c.keepGarbled(copied)
-		c.keepClass(f.Path)
-	}
-	capturedAt, captured := c.source.Captured[f.Path]
 	switch {
 	case c.ignores(f):
 	case f.Same(copied):
 		c.Same++
-		c.noteSame(f)
-		if captured {
-			c.Captured.Add(f.Path+" as of "+capturedAt.Format("2006-01-02 15:04 UTC"), f.Size)
-		}
-	case captured && c.terms.AddOnly:
-		c.skip(Skip{Path: f.Path, Why: "busy: it keeps changing, and the policy does not refresh copies", Busy: true})
 	case !c.fits(f):
-		c.unfit(f)
+		c.Unfit.Add(f.Path, f.Size)
 	default:
 		c.lacks(f, []File{copied})
 	}
@@ -208,28 +153,13 @@ func (c *comparison) onlyInCopy(f File) {
 	if c.history.Follows(f) {
 		c.mirrored.Add(f.Path)
 	}
-	c.keepSeen(f)
-	c.keepClass(f.Path)
-	isLeftover := c.history.IsLeftover(f)
-	if isLeftover {
-		c.mirrored.AddLeftover(f.Path)
-	}
 	database, _ := DatabaseOf(f.Path)
-	switch cause := c.history.WhyOnlyInCopy(f, c.terms.Ignore.Ignores(f.Path, false)); {
+	switch {
 	case skips(c.source.Skipped, f.Path), skips(c.source.Skipped, database): // an earlier version, which stays
-	case cause == WasEvicted:
+	case c.history.Stays(f):
 		c.Evicted.Add(f.Path, f.Size)
-	case cause == MaybeEvicted:
-		c.Evicted.Add(f.Path, f.Size)
-		c.history.Unexplained = append(c.history.Unexplained, f)
-	case cause == SourceChanged && !isLeftover:
+	case c.history.Follows(f) && !c.terms.Ignore.Ignores(f.Path, false):
 		c.Deleted.Add(f.Path, f.Size)
-		if IsPassingMail(path.Join(c.terms.Top, f.Path)) {
-			c.PassingMail++
-		}
-	case cause == SourceChanged && !c.isEmpty: // no refresh empties a copy
-		c.Deleted.Add(f.Path, f.Size)
-		c.Leftovers.Add(f.Path, f.Size)
 	case litter.Ignores(f.Path, false):
 		c.Litter.Add(f.Path, f.Size)
 	default:
@@ -301,35 +231,18 @@ func (c *comparison) compareDigests() {
 		}
 	}
 	atSource := digestsOf(c.source.Files)
-	c.judgeEdits(atSource)
 	var all, shared Group
-	var departed Departed
-	for i, f := range c.copy.Files {
+	for _, f := range c.copy.Files {
 		if f.Size == 0 || !atSource.has(f) && litter.Ignores(f.Path, false) {
 			continue
 		}
 		all.Add("", f.Size)
 		if atSource.has(f) {
 			shared.Add("", f.Size)
-		} else if c.terms.Renamed && all.Count-shared.Count <= maxDeparted {
-			departed.Add(c.copy.version(i))
-		}
-	}
-	isNew := func(Version) Clues { return Clues{New: true} }
-	// A folder that is taken for a new one gets a new copy, and nothing would hold its corrupt files against the good ones.
-	for i, f := range c.source.Files {
-		if !c.terms.Renamed || inCopy.has(f) {
-			continue
-		}
-		if _, corrupt := departed.Corrupted(c.source.version(i), isNew); corrupt {
-			shared.Add("", f.Size)
 		}
 	}
 	c.Alike = shared.Count > 0 && 2*shared.Count >= all.Count && 2*shared.Bytes >= all.Bytes
 }
-
-// maxDeparted bounds the memory for comparing two large folders that have nothing in common.
-const maxDeparted = 10_000
 
 // digestSet holds the first eight bytes of digests, sorted. It serves estimates only, and proves nothing.
 type digestSet []uint64

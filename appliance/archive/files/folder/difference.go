@@ -50,8 +50,6 @@ func (g Group) Names(top string) string {
 // Difference is how a copy stands to its source. It is stored as JSON.
 type Difference struct {
 	Same int `json:"same,omitempty"`
-	// Earlier counts the copy's files that were once the same, and that the source has changed or deleted since.
-	Earlier int `json:"earlier,omitempty"`
 
 	// The source's files that keep the copy from counting.
 	Missing   Group `json:"missing,omitzero"`
@@ -60,28 +58,13 @@ type Difference struct {
 	Reused    Group `json:"reused,omitzero"`    // it has an evicted file of that name
 	Blocked   Group `json:"blocked,omitzero"`   // it has something of that name that its daemon cannot read
 
-	// Garbled and Revised count the files with those verdicts of sniff. Files that were all given the same bytes are one
-	// revision. RevisedTo begins the digest of the last one.
-	Garbled   int    `json:"garbled,omitempty"`
-	Revised   int    `json:"revised,omitempty"`
-	RevisedTo string `json:"revised_to,omitempty"`
-
-	// Outside are the files that were changed at the copy.
-	Outside Outside `json:"outside,omitzero"`
-
 	// The source's entries that are exceptions: the copy counts without them.
 	Ignored Group `json:"ignored,omitzero"`
 	Skipped Group `json:"skipped,omitzero"` // the source's daemon cannot copy them
 	Unfit   Group `json:"unfit,omitzero"`   // the copy's file system cannot store them
 
-	// Captured are those of the same files that are in use, each with the time of its capture.
-	Captured Group `json:"captured,omitzero"`
 	// Unreadable are those of the skipped entries that the source's daemon is denied, or that its disk fails to read.
 	Unreadable Group `json:"unreadable,omitzero"`
-	// Special counts those of the skipped entries that are sockets, pipes or devices.
-	Special int `json:"special,omitempty"`
-	// UnfitFiles are those of the unfit entries that have contents, unlike a link.
-	UnfitFiles Group `json:"unfit_files,omitzero"`
 	// Busy are those of the skipped files that are being written. BusySince is since when the copy has lacked such files.
 	Busy      Group     `json:"busy,omitzero"`
 	BusySince time.Time `json:"busy_since,omitzero"`
@@ -91,27 +74,13 @@ type Difference struct {
 	Evicted Group `json:"evicted,omitzero"`
 	Extra   Group `json:"extra,omitzero"`
 	Litter  Group `json:"litter,omitzero"`
-	// Leftovers are those of the deleted files for which History.IsLeftover holds.
-	Leftovers Group `json:"leftovers,omitzero"`
-	// PassingMail counts the other deleted files for which IsPassingMail holds.
-	PassingMail int `json:"passing_mail,omitempty"`
-
-	// Drift is known only of a copy that has every file, and that a policy refreshes.
-	Drift Drift `json:"drift,omitzero"`
-	// SourceRevision is the attributes_revision of the source's tree, and SourceListedAt when the source had last been listed.
-	SourceRevision string    `json:"source_revision,omitempty"`
-	SourceListedAt time.Time `json:"source_listed_at,omitzero"`
 
 	// NewBytes are those of the missing and edited files that the copy has under no name.
 	NewBytes uint64 `json:"new_bytes,omitempty"`
-	// Alike: by digest, the source has at least half of the copy's files and bytes. After a rename, those that seem corrupt count too.
+	// Alike: by digest, the source has at least half of the copy's files and bytes.
 	Alike bool `json:"alike,omitempty"`
 	// Adopted is that of the history after the comparison.
 	Adopted bool `json:"adopted,omitempty"`
-	// Renamed: the copy has another name than the source.
-	Renamed bool `json:"renamed,omitempty"`
-	// SameDisks: the source is known to be on the disks that it was copied from.
-	SameDisks bool `json:"same_disks,omitempty"`
 	// Blind: a tree lacks digests, so nothing else is known.
 	Blind bool `json:"blind,omitempty"`
 }
@@ -139,14 +108,13 @@ func (d *Difference) Lack(top string) string {
 
 // Exceptions names the source's entries that the copy at a daemon counts without; "" if there are none. Litter is not worth a word.
 func (d *Difference) Exceptions(top, daemon string) string {
-	return describe(top, "; ", clause{d.Skipped, "not copied: %s"}, clause{d.Captured, "in use: %s"},
+	return describe(top, "; ", clause{d.Skipped, "not copied: %s"},
 		clause{d.Unfit, percent(daemon) + " cannot store %s"}, clause{d.Ignored, "ignored: %s"})
 }
 
 // Gaps names what a restore from the copy does not bring back as the source last had it; "" if there is nothing.
 func (d *Difference) Gaps(top string) string {
-	gaps := describe(top, " and ", clause{d.Skipped, "has an old version or none of %s"}, clause{d.Unfit, "could not store %s"},
-		clause{d.Captured, "has only a capture of %s"})
+	gaps := describe(top, " and ", clause{d.Skipped, "has an old version or none of %s"}, clause{d.Unfit, "could not store %s"})
 	if gaps != "" && d.Lacking() > 0 {
 		gaps = " and " + gaps
 	}

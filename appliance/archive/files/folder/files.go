@@ -8,11 +8,9 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"time"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/files/sniff"
 )
 
 // Kind is what an entry is.
@@ -60,33 +58,17 @@ const (
 	NoteDevice = "a device"
 )
 
-// These are the notes of a file that a folder had at an earlier time and cannot bring back. They cannot change either.
-const (
-	NoteVersionLost    = "its version of that time has expired, or is damaged"
-	NoteRemovedOutside = "it is no longer in the copy"
-)
-
 // Skip is an entry that its daemon cannot copy.
 type Skip struct {
 	Path, Why string
 	Busy      bool // it is being written
 }
 
-// Dir is a directory of a folder; the top has the path "".
-type Dir struct {
-	Path string
-	Attributes
-}
-
 // Listing is a folder. Its lists are sorted by path.
 type Listing struct {
 	Files       []File
-	Attributes  []Attributes  // of the files
-	Classes     []sniff.Class // likewise
-	Directories []Dir
+	Directories []string
 	Skipped     []Skip
-	// Captured has the times of the files that are captures, by path.
-	Captured map[string]time.Time
 	// Blind: its tree lacks digests.
 	Blind bool
 }
@@ -118,29 +100,14 @@ func (l *Listing) Add(e *pb.FileEntry) {
 		l.Skipped = append(l.Skipped, Skip{f.Path, e.GetNote(), e.GetBusy()})
 		return
 	case pb.FileKind_FILE_KIND_DIRECTORY:
-		l.Directories = append(l.Directories, Dir{f.Path, AttributesOf(e)})
+		l.Directories = append(l.Directories, f.Path)
 		return
 	case pb.FileKind_FILE_KIND_SYMLINK, pb.FileKind_FILE_KIND_REGULAR:
 		l.Blind = l.Blind || isBlind
 	default:
 		return
 	}
-	if e.GetNote() == NoteCaptured {
-		if l.Captured == nil {
-			l.Captured = map[string]time.Time{}
-		}
-		l.Captured[f.Path] = e.GetMtime().AsTime()
-	}
-	l.Files, l.Attributes = append(l.Files, f), append(l.Attributes, AttributesOf(e))
-	l.Classes = append(l.Classes, sniff.ClassOf(e.GetContentClass()))
-}
-
-func (l *Listing) directory(path string) (Dir, bool) {
-	i, found := slices.BinarySearchFunc(l.Directories, path, func(d Dir, path string) int { return strings.Compare(d.Path, path) })
-	if !found {
-		return Dir{}, false
-	}
-	return l.Directories[i], true
+	l.Files = append(l.Files, f)
 }
 
 // LinkDigest is the digest of a symbolic link with this text.

@@ -54,8 +54,6 @@ func (c *checker) command(m *pb.Command) {
 	case *pb.Command_CloseJob:
 		c.jobCommand(m, true)
 		required(c, "close_job", op.CloseJob, (*checker).closeJob)
-	case *pb.Command_ExpireVersions:
-		required(c, "expire_versions", op.ExpireVersions, (*checker).expireVersions)
 	case *pb.Command_ScrubCopies:
 		required(c, "scrub_copies", op.ScrubCopies, (*checker).scrubCopies)
 	default:

@@ -216,14 +216,15 @@ func TestEveryFieldIsLookedAt(t *testing.T) {
 					field := when.Descriptor().Fields().ByName("seconds")
 					old := when.Get(field)
 					bad := []int64{946684799, 253402300800} // 1999-12-31 and 10000-01-01
-					if slices.Contains([]protoreflect.Name{"mtime", "first_mtime", "last_mtime",
-						"added_at", "retired_at", "replaced_before", "deleted_before", "since", "until",
-						"as_of", "source_root_since", "held_since", "missing_since", "copied_at"}, fd.Name()) ||
-						fd.FullName() == "archive_control.v1.LinkRequest.at" {
+					if slices.Contains([]protoreflect.Name{"mtime", "taken_at", "first_mtime", "last_mtime",
+						"added_at", "retired_at", "as_of"}, fd.Name()) {
 						bad[0] = -62135596801 // before year 1
 					}
 					if fd.Message().Name() == "Duration" {
 						bad = []int64{-1, 91 * 24 * 3600, math.MaxInt64}
+					}
+					if fd.Name() == "keep_versions" || fd.Name() == "keep_deleted" {
+						bad[1] = 36501 * 24 * 3600
 					}
 					if fd.Name() == "scrub_age" {
 						bad[1] = int64(valid.MaxScrubAge.Seconds()) + 1

@@ -36,7 +36,6 @@ func (c *checker) file(m *pb.FileEntry) {
 	c.must(len(m.XattrDigests)%16 == 0 && isHex(m.XattrDigests, len(m.XattrDigests)), "xattr_digests", "must be 16 lowercase hex digits for each attribute")
 	c.size("note", m.Note, 0, MaxNote)
 	known(c, "present", m.Present, pb.DiskPresence_name)
-	known(c, "outside_change", m.OutsideChange, pb.OutsideChange_name)
 	c.hash("content_revision", m.ContentRevision)
 }
 
@@ -59,10 +58,6 @@ func (c *checker) tree(m *pb.ContentTree) {
 		c.spelled("touched_last", m.TouchedLast)
 	}
 	c.hashOrEmpty("shape_revision", m.ShapeRevision)
-	c.hashOrEmpty("attributes_revision", m.AttributesRevision)
-	c.time("attributes_unknown_before", m.AttributesUnknownBefore)
-	c.time("recorded_since", m.RecordedSince)
-	optional(c, "disks", m.Disks, (*checker).disks)
 	optional(c, "group", m.Group, (*checker).fileGroup)
 }
 
@@ -118,8 +113,6 @@ func (c *checker) summary(m *pb.ResourceSummary) {
 	c.sizes("trackers", m.Trackers, 1, archive.MaxHostBytes)
 	known(c, "privacy", m.Privacy, pb.Privacy_name)
 	optional(c, "selection", m.Selection, (*checker).indices)
-	c.hashOrEmpty("attributes_revision", m.AttributesRevision)
-	c.hashOrEmpty("links_revision", m.LinksRevision)
 	optional(c, "footprint", m.Footprint, (*checker).footprint)
 	c.must(len(m.Mounts) <= MaxResourceMounts, "mounts", "must have at most "+itoa(MaxResourceMounts)+" elements")
 	each(c, "mounts", m.Mounts, (*checker).mount)
@@ -146,9 +139,7 @@ func StorageEntry(m *pb.StorageEntry) error { return run(m, (*checker).storage) 
 func (c *checker) storage(m *pb.StorageEntry) {
 	c.must(m.RootId != "", "root_id", "is required")
 	chosen(c, "root_kind", m.RootKind, pb.RootKind_name)
-	c.size("root_mark", m.RootMark, 0, 512)
 	c.size("path", m.Path, 0, 4096)
-	optional(c, "directory", m.Directory, (*checker).directoryState)
 	optional(c, "publishing", m.Publishing, (*checker).publishing)
 	optional(c, "backend", m.Backend, (*checker).traits)
 	optional(c, "error", m.Error, (*checker).detail)
@@ -167,13 +158,7 @@ func (c *checker) inventoryQuery(m *pb.InventoryQuery) {
 	}
 	c.must(len(m.ResourceIds) <= MaxQueryResources, "resource_ids", "must have at most "+itoa(MaxQueryResources)+" elements")
 	c.sizes("resource_ids", m.ResourceIds, 1, MaxResourceID)
-	if m.Scope == pb.InventoryScope_INVENTORY_SCOPE_VERSIONS {
-		c.must(len(m.ResourceIds) == 1, "resource_ids", "must have exactly one element for VERSIONS")
-	}
-	if m.Path != "" {
-		c.spelled("path", m.Path)
-		c.must(m.Scope == pb.InventoryScope_INVENTORY_SCOPE_VERSIONS, "path", "must be set for VERSIONS only")
-	}
+
 	c.must(m.Filter == nil || m.Scope == pb.InventoryScope_INVENTORY_SCOPE_RESOURCES, "filter", "must be set for RESOURCES only")
 	optional(c, "filter", m.Filter, (*checker).filter)
 	c.must(m.PageSize >= 1 && m.PageSize <= MaxPageSize, "page_size", "must be 1 to "+itoa(MaxPageSize))
@@ -184,16 +169,6 @@ func (c *checker) inventoryQuery(m *pb.InventoryQuery) {
 	each(c, "footprints", m.Footprints, (*checker).footprint)
 	c.must(m.CreateRoot == nil || m.Scope == pb.InventoryScope_INVENTORY_SCOPE_STORAGE, "create_root", "must be set for STORAGE only")
 	optional(c, "create_root", m.CreateRoot, (*checker).rootRequest)
-	c.must(m.Record == nil || m.Scope == pb.InventoryScope_INVENTORY_SCOPE_ORIGINS, "record", "must be set for ORIGINS only")
-	optional(c, "record", m.Record, (*checker).originList)
-	c.must(m.Trash == nil || m.Scope == pb.InventoryScope_INVENTORY_SCOPE_STORAGE, "trash", "must be set for STORAGE only")
-	optional(c, "trash", m.Trash, (*checker).trashRequest)
-	c.must(m.AsOf == nil || m.Scope == pb.InventoryScope_INVENTORY_SCOPE_ORIGINS, "as_of", "must be set for ORIGINS only")
-	c.fileTime("as_of", m.AsOf)
-	c.must(m.SetDirectory == nil || m.Scope == pb.InventoryScope_INVENTORY_SCOPE_STORAGE, "set_directory", "must be set for STORAGE only")
-	optional(c, "set_directory", m.SetDirectory, (*checker).directoryRequest)
-	c.must(m.Links == nil || m.Scope == pb.InventoryScope_INVENTORY_SCOPE_ORIGINS, "links", "must be set for ORIGINS only")
-	optional(c, "links", m.Links, (*checker).linkRequest)
 	sharing := m.Scope == pb.InventoryScope_INVENTORY_SCOPE_SHARING
 	c.must(!sharing || m.Search != nil || len(m.ResourceIds) == 1, "resource_ids", "must have exactly one element for SHARING without search")
 	c.must(m.Search == nil || sharing, "search", "must be set for SHARING only")
@@ -245,10 +220,6 @@ func (c *checker) chunk(m *pb.InventoryChunk) {
 		c.must(header == (m.ChunkIndex == 0), "content_tree.header", "must be in chunk 0 only, and there")
 	case *pb.InventoryChunk_Jobs:
 		required(c, "jobs", l.Jobs, (*checker).cursorList)
-	case *pb.InventoryChunk_Versions:
-		required(c, "versions", l.Versions, (*checker).versionList)
-	case *pb.InventoryChunk_Origins:
-		required(c, "origins", l.Origins, (*checker).originList)
 	case *pb.InventoryChunk_Sharing:
 		required(c, "sharing", l.Sharing, (*checker).sharing)
 	case *pb.InventoryChunk_Routes:

@@ -56,7 +56,6 @@ func (c *checker) definition(m *pb.JobDefinition) {
 	optional(c, "eviction", m.Eviction, (*checker).eviction)
 	optional(c, "tree", m.Tree, func(c *checker, t *pb.TreePlan) { c.treePlan(t, archive.ExtendsSelection(m)) })
 	c.must(!m.Tree.GetLive() || m.Operation == transfer, "tree.live", "must be set for TRANSFER only")
-	c.must(m.Tree.GetRenameTo() == "" || m.Operation == adopt && m.Tree.GetRefresh() == nil, "tree.rename_to", "must be set for ADOPT only")
 	if undoes {
 		c.must(m.Operation == adopt, "tree.refresh.undoes", "must be set for ADOPT only")
 	} else {

@@ -64,38 +64,12 @@ func Message(m proto.Message) error {
 		return run(m, (*checker).mount)
 	case *pb.RootDisk:
 		return run(m, (*checker).rootDisk)
-	case *pb.ExpireVersions:
-		return run(m, (*checker).expireVersions)
-	case *pb.VersionList:
-		return run(m, (*checker).versionList)
 	case *pb.FileSearch:
 		return run(m, (*checker).fileSearch)
 	case *pb.Sharing:
 		return run(m, (*checker).sharing)
 	case *pb.FileUser:
 		return run(m, (*checker).fileUser)
-	case *pb.TrashRequest:
-		return run(m, (*checker).trashRequest)
-	case *pb.OriginList:
-		return run(m, (*checker).originList)
-	case *pb.DirectoryState:
-		return run(m, (*checker).directoryState)
-	case *pb.RootOrigin:
-		return run(m, (*checker).rootOrigin)
-	case *pb.RootLink:
-		return run(m, (*checker).rootLink)
-	case *pb.LinkRequest:
-		return run(m, (*checker).linkRequest)
-	case *pb.DirectoryRequest:
-		return run(m, (*checker).directoryRequest)
-	case *pb.FolderOrigin:
-		return run(m, (*checker).folderOrigin)
-	case *pb.SourceAbsence:
-		return run(m, (*checker).sourceAbsence)
-	case *pb.FormerName:
-		return run(m, (*checker).formerName)
-	case *pb.FileVersion:
-		return run(m, (*checker).fileVersion)
 	case *pb.ScrubCopies:
 		return run(m, (*checker).scrubCopies)
 	case *pb.CloseJob:
@@ -266,8 +240,6 @@ func Message(m proto.Message) error {
 		return run(m, (*checker).traits)
 	case *pb.TreePlan:
 		return run(m, func(c *checker, t *pb.TreePlan) { c.treePlan(t, false) })
-	case *pb.Disks:
-		return run(m, (*checker).disks)
 	case *pb.Refresh:
 		return run(m, func(c *checker, r *pb.Refresh) { c.refresh(r, false) })
 	case *pb.ManifestDirectory:

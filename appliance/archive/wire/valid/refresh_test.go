@@ -11,8 +11,6 @@ import (
 func refreshSamples() map[string]proto.Message {
 	hash := validtest.Hash(1)
 	return map[string]proto.Message{
-		"disks": &pb.ContentTree{Resource: validtest.Resource(validtest.Client), ContentRevision: hash,
-			Disks: &pb.Disks{RootMark: "4cd02a4d4534000e", RootFingerprint: "type ef53 inode 2", Mounts: []string{"papers/scans"}}},
 		"undo":   &pb.Refresh{ResourceId: "tree:1", ContentRevision: hash, ShapeRevision: hash, Undoes: []string{validtest.Job}},
 		"undone": &pb.MaterializeEvidence{ProvenanceSha256: hash, Warning: "papers/cv is no longer in the trash"},
 	}

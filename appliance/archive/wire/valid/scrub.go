@@ -35,7 +35,6 @@ func (c *checker) copyReport(m *pb.CopyReport) {
 	c.findings("findings", m.Findings)
 	c.must(uint64(len(m.Findings)) <= uint64(m.RottenCount)+uint64(m.EditedCount), "findings", "must be no more than are counted")
 	c.size("problem", m.Problem, 0, MaxDetailValue)
-	c.size("corrupt_version", m.CorruptVersion, 0, MaxDetailValue)
 }
 
 func (c *checker) findings(field string, list []*pb.FileFinding) {
@@ -70,6 +69,5 @@ func (c *checker) rootDisk(m *pb.RootDisk) {
 func (c *checker) scrubCopies(m *pb.ScrubCopies) {
 	c.must(len(m.ResourceIds) >= 1 && len(m.ResourceIds) <= MaxQueryResources, "resource_ids", "must have 1 to "+itoa(MaxQueryResources)+" elements")
 	c.sizes("resource_ids", m.ResourceIds, 1, MaxResourceID)
-	c.findings("suspects", m.Suspects)
-	c.must(len(m.ResourceIds) == 1 || len(m.Suspects) == 0 && m.AcceptCount == 0, "resource_ids", "must have one element with suspects or accept_count")
+	c.must(len(m.ResourceIds) == 1 || m.AcceptCount == 0, "resource_ids", "must have one element with accept_count")
 }

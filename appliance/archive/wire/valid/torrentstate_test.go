@@ -14,18 +14,6 @@ import (
 )
 
 func torrentStateSamples() map[string]proto.Message {
-	then := func() *timestamppb.Timestamp { return &timestamppb.Timestamp{Seconds: 1e9} }
-	directory := func() *pb.DirectoryState {
-		return &pb.DirectoryState{Path: "inbox", Ownership: &pb.Ownership{Mode: 0o700, Uid: 1, Gid: 2}, Mtime: then()}
-	}
-	origins := &pb.OriginList{Entries: []*pb.FolderOrigin{{RootId: "backup", Path: "old/summer", Daemon: "desk", SourceRootId: "pics",
-		SourceRootPath: "/srv/pics", SourceDir: "old", Present: true, SourceRootMark: "mark", SourceRoot: directory(), SourceRootSince: then(),
-		Fingerprint: validtest.Hash(28), HeldSince: then(), MissingSince: then(), CaughtUp: true, CopiedAt: then(),
-		Absences:    []*pb.SourceAbsence{{Since: then(), Until: then(), Evicted: true, Directories: []*pb.DirectoryState{directory()}, MoreDirectories: true}},
-		FormerNames: []*pb.FormerName{{Name: "holiday", Until: then()}}}},
-		Roots: []*pb.RootOrigin{{RootId: "backup", Daemon: "desk", SourceRootId: "pics", SourceRootMark: "mark", State: directory()}}}
-	origins.Links = []*pb.RootLink{{Path: "media/a", SameAs: "downloads/a", Since: then()},
-		{Path: "music", LinkText: "/mnt/music", Ownership: directory().Ownership, Mtime: then()}}
 	limits := &pb.ShareLimits{Action: pb.LimitAction_LIMIT_ACTION_STOP, Mode: pb.LimitMode_LIMIT_MODE_ALL,
 		Ratio: &pb.ShareLimit{Value: 2.5}, SeedingMinutes: &pb.ShareLimit{Unlimited: true}, IdleMinutes: &pb.ShareLimit{}}
 	resource := treeSamples()["odd resource"].(*pb.ResourceSummary).GetResource()
@@ -39,28 +27,15 @@ func torrentStateSamples() map[string]proto.Message {
 			Mounts: []*pb.Mount{{Path: "nas", Device: 64, Drives: []string{"sdb"}, Remote: true, Encloses: true}}},
 		"changed resource": &pb.ResourceSummary{Resource: resource, ReadState: pb.ReadState_READ_STATE_CHANGED, ChangedPath: "a/b", ChangeId: 7,
 			NewestMtime: &timestamppb.Timestamp{Seconds: 1e9}},
-		"resource with a footprint": &pb.ResourceSummary{Resource: resource, Footprint: footprint, AttributesRevision: validtest.Hash(28), LinksRevision: validtest.Hash(28)},
+		"resource with a footprint": &pb.ResourceSummary{Resource: resource, Footprint: footprint},
 		"query that creates a root": &pb.InventoryQuery{QueryId: validtest.UUID(8), Scope: pb.InventoryScope_INVENTORY_SCOPE_STORAGE, PageSize: 1,
 			Purpose: pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW, CreateRoot: &pb.RootRequest{RootId: "desk.docs", Machine: "desk", Directory: "docs"}},
-		"query that records origins": &pb.InventoryQuery{QueryId: validtest.UUID(8), Scope: pb.InventoryScope_INVENTORY_SCOPE_ORIGINS, PageSize: 1,
-			Purpose: pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW, Record: origins, AsOf: then()},
-		"origins": &pb.InventoryChunk{QueryId: validtest.UUID(8), CommandId: validtest.UUID(1), SnapshotId: validtest.UUID(32), Revision: 4, LastChunk: true,
-			EntriesTotal: 1, Content: &pb.InventoryChunk_Origins{Origins: origins}},
-		"query that trashes a folder": &pb.InventoryQuery{QueryId: validtest.UUID(8), Scope: pb.InventoryScope_INVENTORY_SCOPE_STORAGE, PageSize: 1,
-			Purpose: pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW, Trash: &pb.TrashRequest{ResourceId: "tree:1", TrashId: validtest.UUID(9)}},
-		"query that sets a directory": &pb.InventoryQuery{QueryId: validtest.UUID(8), Scope: pb.InventoryScope_INVENTORY_SCOPE_STORAGE, PageSize: 1,
-			Purpose: pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW, SetDirectory: &pb.DirectoryRequest{RootId: "pics", State: directory()}},
-		"query that records links": &pb.InventoryQuery{QueryId: validtest.UUID(8), Scope: pb.InventoryScope_INVENTORY_SCOPE_ORIGINS, PageSize: 1,
-			Purpose: pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW, Links: &pb.LinkRequest{Action: pb.LinkAction_LINK_ACTION_RECORD, RootId: "backup",
-				Daemon: "desk", SourceRootId: "pics", At: then(), Links: origins.Links, Offset: 2, More: true, AddOnly: true, Dir: "restored"}},
-		"root with its attributes": &pb.StorageEntry{RootId: "pics", RootKind: pb.RootKind_ROOT_KIND_CONTENT, Directory: directory()},
 		"query for traces": &pb.InventoryQuery{QueryId: validtest.UUID(8), Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES, PageSize: 1,
 			Purpose: pb.InventoryPurpose_INVENTORY_PURPOSE_JOB_MONITORING, ResourceIds: []string{"tree:1"}, Footprints: []*pb.Footprint{footprint}},
 		"traces": &pb.InventoryChunk{QueryId: validtest.UUID(8), CommandId: validtest.UUID(1), SnapshotId: validtest.UUID(32), Revision: 4, LastChunk: true,
 			Traces: []*pb.Trace{{Bytes: 400}, {Moved: true}, {Unknown: true}}},
 
 		"settled change":           &pb.CopyReport{Resource: resource, SettledChangeId: 7},
-		"corrupt versions":         &pb.CopyReport{Resource: resource, CorruptVersionCount: 2, CorruptVersion: "/srv/a"},
 		"destination with a state": &pb.Destination{ContentRootId: "films", ShareLimits: limits, Stopped: true},
 		"root of a client": &pb.StorageEntry{RootId: "films", RootKind: pb.RootKind_ROOT_KIND_CONTENT, Backend: &pb.BackendTraits{Kind: "transmission",
 			Version: "3.00", Rereads: pb.Reread_REREAD_ALL, RereadsPartial: pb.Reread_REREAD_ALL, NoHybrid: true, NoV2Only: true, NeedsPadding: true,

@@ -1,8 +1,6 @@
 package valid
 
 import (
-	"strings"
-
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/archive/files/xattr"
@@ -46,13 +44,6 @@ func (c *checker) treePlan(m *pb.TreePlan, extends bool) {
 	c.hashOrEmpty("kept_directories_sha256", m.KeptDirectoriesSha256)
 	optional(c, "refresh", m.Refresh, func(c *checker, r *pb.Refresh) { c.refresh(r, extends) })
 	optional(c, "ignored_directories", m.IgnoredDirectories, (*checker).indices)
-	if m.OuterDirectory != "" {
-		c.spelled("outer_directory", m.OuterDirectory)
-	}
-	if m.RenameTo != "" {
-		c.spelled("rename_to", m.RenameTo)
-		c.must(!strings.Contains(m.RenameTo, "/"), "rename_to", "must be one path component")
-	}
 }
 
 func (c *checker) refresh(m *pb.Refresh, extends bool) {
@@ -77,10 +68,3 @@ func (c *checker) manifestDirectory(m *pb.ManifestDirectory) {
 
 // MaxMounts is the most mount points that a content tree names.
 const MaxMounts = 200
-
-func (c *checker) disks(m *pb.Disks) {
-	c.size("root_mark", m.RootMark, 0, 512)
-	c.size("root_fingerprint", m.RootFingerprint, 0, 512)
-	c.must(len(m.Mounts) <= MaxMounts, "mounts", "must have at most "+itoa(MaxMounts)+" elements")
-	c.sizes("mounts", m.Mounts, 1, MaxDetailValue)
-}

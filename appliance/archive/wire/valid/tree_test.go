@@ -12,8 +12,7 @@ func treeSamples() map[string]proto.Message {
 	own := &pb.Ownership{Mode: 0o2750, Uid: 1000, Gid: 100, Xattrs: []byte("user.a\x00\x00\x00\x00\x011")}
 	file, link := validtest.File(0), validtest.File(1)
 	file.Path, file.Sha256, file.Ownership, file.LinkGroup, file.Note = `photos/Icon\x0d`, validtest.Hash(1), own, 1, "an odd name"
-	file.Accepted, file.OutsideChange = true, pb.OutsideChange_OUTSIDE_CHANGE_EDITED
-	file.ContentClass, file.Busy = 1, true
+	file.Busy = true
 	file.AclDigest, file.XattrDigests = validtest.Hash(2)[:16], validtest.Hash(3)
 	link.Kind, link.LinkText = pb.FileKind_FILE_KIND_SYMLINK, "/etc/localtime"
 	tree := validtest.Tree()

@@ -20,7 +20,6 @@ func File(index uint32) *pb.FileEntry {
 // Tree is a tree without its files.
 func Tree() *pb.ContentTree {
 	return &pb.ContentTree{Resource: Resource(Client), ContentRevision: Hash(7), EntriesSha256: Hash(27),
-		AttributesUnknownBefore: at(1), RecordedSince: at(1), AttributesRevision: Hash(28),
 		Torrent:  &pb.TorrentFacts{MetaVersion: 2, PieceBytes: 1 << 20, PieceCount: 10, Private: true, Name: "A film (2020)", MultiFile: true, HasPadding: true, V1LayoutAligned: true},
 		Partfile: &pb.PartfileFacts{Present: true, Bytes: 100, PieceBytes: 1 << 20, PieceCount: 10, PiecesStored: 1},
 		Totals:   &pb.ContentTotals{Logical: 400, Selected: 300, CompletedSelected: 300, Allocated: 290, Padding: 10, FileCount: 4},
@@ -108,7 +107,7 @@ func Chunks() []*pb.InventoryChunk {
 	summary := &pb.ResourceSummary{Resource: Resource(Client), ContentRevision: Hash(7), LogicalBytes: 400, SelectedBytes: 300, CompletedSelectedBytes: 300, FileCount: 4,
 		BackendState: pb.BackendState_BACKEND_STATE_SEEDING, ContentRootId: "films", RelativeDir: "new", Category: "films", Labels: []string{"a"}, PartialSelection: true, AddedAt: at(11)}
 	root := &pb.StorageEntry{RootId: "films", RootKind: pb.RootKind_ROOT_KIND_CONTENT, TotalBytes: 1 << 41, FreeBytes: 1 << 40, Profile: Profile(),
-		SameFilesystemAs: []string{"receive"}, Writable: true, CannotStart: "read-only", RootMark: "3f2a", Path: "/srv/films", Error: Failure()}
+		SameFilesystemAs: []string{"receive"}, Writable: true, CannotStart: "read-only", Path: "/srv/films", Error: Failure()}
 	history := &pb.RouteSnapshot{RouteId: UUID(4), Side: pb.ParticipantRole_PARTICIPANT_ROLE_TARGET, CreationCommandId: UUID(7), LastSequence: 2,
 		Updates: []*pb.RouteUpdate{Update(1), Update(2)}, State: pb.RouteState_ROUTE_STATE_READY}
 	out := []*pb.InventoryChunk{
@@ -120,8 +119,6 @@ func Chunks() []*pb.InventoryChunk {
 		{Error: Failure()},
 		{Unhashed: &pb.Unhashed{Count: 2, Resources: []*pb.UnhashedResource{{ResourceId: "tree:1", Name: "holiday", ContentRootId: "films",
 			RelativeDir: "new", LogicalBytes: 400}}}},
-		{Content: &pb.InventoryChunk_Versions{Versions: &pb.VersionList{Entries: []*pb.FileVersion{{Path: "holiday/a", JobId: Job, RetiredAt: at(22),
-			Deleted: true, Bytes: 3, Mtime: at(2)}}}}, EntriesTotal: 1},
 	}
 	for _, c := range out {
 		c.QueryId, c.CommandId, c.SnapshotId, c.Revision, c.LastChunk = UUID(8), UUID(1), UUID(32), 4, true
@@ -202,7 +199,7 @@ func Envelopes() map[string]*pb.Envelope {
 	add("command_scrub", 5, &pb.Envelope{Payload: &pb.Envelope_Command{Command: command(&pb.Command{Operation: &pb.Command_ScrubCopies{
 		ScrubCopies: &pb.ScrubCopies{ResourceIds: []string{"torrent:1"}, AtOnce: true}}})}})
 	add("command_accept", 5, &pb.Envelope{Payload: &pb.Envelope_Command{Command: command(&pb.Command{Operation: &pb.Command_ScrubCopies{
-		ScrubCopies: &pb.ScrubCopies{ResourceIds: []string{"tree:1"}, Suspects: []*pb.FileFinding{Finding()}, AcceptCount: 1}}})}})
+		ScrubCopies: &pb.ScrubCopies{ResourceIds: []string{"tree:1"}, AcceptCount: 1}}})}})
 	for name, c := range folderCommands() {
 		add(name, 5, &pb.Envelope{Payload: &pb.Envelope_Command{Command: command(c)}})
 	}
@@ -224,11 +221,6 @@ func folderCommands() map[string]*pb.Command {
 	}
 	return map[string]*pb.Command{
 		"command_live": assign(live), "command_rename": assign(rename),
-		"command_expire": {Operation: &pb.Command_ExpireVersions{ExpireVersions: &pb.ExpireVersions{ResourceId: "tree:1", TreeFingerprint: Hash(26),
-			ReplacedBefore: at(23), DeletedBefore: at(22)}}},
-		"command_versions": {Operation: &pb.Command_InventoryQuery{InventoryQuery: &pb.InventoryQuery{QueryId: UUID(8),
-			Scope: pb.InventoryScope_INVENTORY_SCOPE_VERSIONS, Purpose: pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT,
-			ResourceIds: []string{"tree:1"}, Path: "holiday/a", PageSize: 100}}},
 	}
 }
 

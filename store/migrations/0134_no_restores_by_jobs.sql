@@ -1,0 +1,16 @@
+-- Restores run on snapshots. Of one that a batch was making, the jobs that have begun go on, and nothing else starts.
+UPDATE archive_batch_items SET state = 'cancelled', detail = 'the server was upgraded; run `signalbox versions restore` again', retry_at = NULL,
+  holder_id = NULL, ended_at = unixepoch() * 1000000
+WHERE state IN ('new', 'queued') AND batch_no IN (SELECT batch_no FROM archive_batches WHERE wish -> 'restore' IS NOT NULL);
+UPDATE archive_batches SET state = 'cancelled', ended_at = unixepoch() * 1000000
+WHERE state IN ('previewing', 'previewed', 'started') AND wish -> 'restore' IS NOT NULL;
+
+-- The orders to expire old versions.
+DELETE FROM daemon_commands WHERE kind = 31;
+
+DROP INDEX archive_preview_files_changed;
+DROP INDEX archive_preview_files_garbled;
+ALTER TABLE archive_preview_files DROP COLUMN old_bytes;
+ALTER TABLE archive_preview_files DROP COLUMN sha256;
+ALTER TABLE archive_preview_files DROP COLUMN verdict;
+ALTER TABLE archive_mirrors DROP COLUMN disks;
