@@ -59,8 +59,7 @@ func TestARollback(t *testing.T) {
 			defer cmd.Process.Signal(syscall.SIGTERM)
 		}
 		for deadline := time.Now().Add(2 * time.Minute); !until(); time.Sleep(time.Second) {
-			if _ = release("inventory", "tree", "nas", "trip", "--rescan").Run(); time.Now().After(deadline) {
-				out, _ := release("policies", "show", "photos").CombinedOutput()
+			if out, _ := release("inventory", "resources", "nas", "--rescan").CombinedOutput(); time.Now().After(deadline) {
 				t.Fatalf("the release has not got there:\n%s", out)
 			}
 		}
