@@ -82,5 +82,7 @@ func newDestination(root *beneath.Root, name string) destination {
 
 func (d destination) recordPath(name recordName) string { return join(d.recordsDir, string(name)) }
 
+func (d destination) leavingFile(number uint64) string { return join(d.leavingDir, fmt.Sprint(number)) }
+
 // dated is the directory for one time in an area.
 func dated(area string, at time.Time) string { return join(area, at.UTC().Format(timeName)) }

@@ -105,15 +105,10 @@ func (s *session) updateEvictions(next, shown *Snapshot, o TakeOptions) error {
 		if err != nil || len(e.Paths) == 0 {
 			return cmp.Or(err, fmt.Errorf("paths: eviction %s has none", e.ID))
 		}
-		var newest, pinned Hash
-		if shown != nil {
-			newest, err = s.forest.graft("", Hash{}, s.newest.Tree, selected)
-		}
-		if shown != nil && err == nil {
-			pinned, err = s.forest.graft("", Hash{}, shown.Tree, selected)
-		}
-		tree, failure := s.forest.overlay(newest, pinned)
-		if err := cmp.Or(err, failure); err != nil {
+		newest, err := s.forest.graft("", Hash{}, cmp.Or(s.newest, &Snapshot{}).Tree, selected)
+		pinned, failure := s.forest.graft("", Hash{}, cmp.Or(shown, &Snapshot{}).Tree, selected)
+		tree, unmerged := s.forest.overlay(newest, pinned)
+		if err := cmp.Or(err, failure, unmerged); err != nil {
 			return err
 		}
 		next.Evictions, known[e.ID] = append(next.Evictions, Eviction{ID: e.ID, Time: next.Time, Tree: tree}), true

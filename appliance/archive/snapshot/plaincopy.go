@@ -3,7 +3,6 @@ package snapshot
 import (
 	"cmp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"signalbox/appliance/archive/files/beneath"
@@ -128,10 +127,6 @@ func (s *session) check(dir string, tree Hash) (Hash, error) {
 		}
 		return &found, err
 	})
-}
-
-func (d destination) leavingFile(number uint64) string {
-	return join(d.leavingDir, strconv.FormatUint(number, 10))
 }
 
 // leaving returns the snapshots that the plain copy has not left completely.

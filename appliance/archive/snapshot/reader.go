@@ -41,17 +41,12 @@ func (r *Reader) workdir(ctx context.Context) *workdir {
 }
 
 // Records returns the snapshots and the records of deleted files, the oldest first. With ErrDamaged it still returns the readable ones.
-func (r *Reader) Records() ([]*Snapshot, error) { return r.records(liveExtension) }
-
-// Snapshots is Records without those of deleted files.
-func (r *Reader) Snapshots() ([]*Snapshot, error) { return r.records(snapshotSuffix) }
-
-func (r *Reader) records(suffix string) ([]*Snapshot, error) {
+func (r *Reader) Records() ([]*Snapshot, error) {
 	names, err := r.listRecords()
 	if err != nil {
 		return nil, err
 	}
-	return r.readRecords(names, suffix)
+	return r.readRecords(names, liveExtension)
 }
 
 // Names returns those of the snapshots' records, in order, without reading them. Each has a checksum of its record.

@@ -8,12 +8,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"strings"
 
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/capture"
 	"signalbox/appliance/archive/files/folder"
-	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/archive/snapshot/stamp"
 )
 
@@ -243,7 +241,7 @@ func (r *Restore) apply(c *checkout, dir string) (_ []Problem, err error) {
 }
 
 func restoreDir(id string) (string, error) {
-	if strings.Contains(id, "/") || pathrule.Check(id) != nil {
+	if id == "" || checkName(id) != nil {
 		return "", fmt.Errorf("id: %q is not a name for a directory", id)
 	}
 	return join(RestoresDir, id), nil

@@ -365,3 +365,9 @@ func (r *rig) entriesOf(path string) (versions []version) {
 	}
 	return versions
 }
+
+// Snapshots is Records without those of deleted files.
+func (r *Reader) Snapshots() ([]*Snapshot, error) {
+	records, err := r.Records()
+	return slices.DeleteFunc(records, func(s *Snapshot) bool { return s.Deleted }), err
+}

@@ -23,8 +23,6 @@ type Result struct {
 	NotShown []Problem
 	// SetAside has the paths at which another program had changed the plain copy. What it wrote is in SetAsideDir.
 	SetAside []string
-	// CacheWarning says why the files that were read again, as for an eviction, may not have come from a disk; "" if they did.
-	CacheWarning string
 	// HistoryDamage is the first tree or record that the run had to pass over; nil if there was none.
 	HistoryDamage error
 }
@@ -208,10 +206,7 @@ func (s *session) conclude(r *Result, next *Snapshot, before view, actual Hash) 
 		return err
 	}
 	maps.Copy(notShown, after.taken)
-	r.Snapshot, r.NotShown, r.SetAside = s.newest, notShown.sorted(), s.setAside
-	if r.HistoryDamage = s.damage; s.readBack != nil {
-		r.CacheWarning = s.readBack.Warning()
-	}
+	r.Snapshot, r.NotShown, r.SetAside, r.HistoryDamage = s.newest, notShown.sorted(), s.setAside, s.damage
 	return s.findDamage(r)
 }
 

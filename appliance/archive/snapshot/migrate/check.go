@@ -9,10 +9,14 @@ import (
 	"signalbox/appliance/archive/snapshot"
 )
 
+func snapshotsAmong(records []*snapshot.Snapshot) []*snapshot.Snapshot {
+	return slices.DeleteFunc(slices.Clone(records), func(r *snapshot.Snapshot) bool { return r.Deleted })
+}
+
 // check holds the finished records against the logs. The last snapshot before a job must have each version that the job has retired,
 // and none of the files that it has added.
 func (m *migration) check(records []*snapshot.Snapshot) error {
-	snapshots := slices.DeleteFunc(slices.Clone(records), func(r *snapshot.Snapshot) bool { return r.Deleted })
+	snapshots := snapshotsAmong(records)
 	for _, f := range m.folders {
 		var made time.Time // the logs before that are of an earlier copy
 		for _, l := range f.logs {

@@ -160,7 +160,8 @@ func (p *plan) unlinkShown(ctx context.Context, part *part) error {
 	}
 	reader := snapshot.NewReader(p.root, part.Name)
 	defer reader.Close()
-	snapshots, err := reader.Snapshots()
+	records, err := reader.Records()
+	snapshots := snapshotsAmong(records)
 	if err != nil || len(snapshots) == 0 {
 		return err
 	}

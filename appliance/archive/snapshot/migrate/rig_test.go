@@ -103,7 +103,7 @@ func (r *rig) reader() *snapshot.Reader {
 func (r *rig) records() []*snapshot.Snapshot { return testkit.Must(r.reader().Records()) }
 
 func (r *rig) asOf(at time.Time) (last *snapshot.Snapshot) {
-	for _, s := range testkit.Must(r.reader().Snapshots()) {
+	for _, s := range snapshotsAmong(r.records()) {
 		if !s.Time.After(at) {
 			last = s
 		}
