@@ -69,10 +69,12 @@ func (k *withWays) Probe(ctx context.Context, p RouteProbe) (*pb.ProbeResult, er
 		key, addresses = k.streams.Keep(p.Route, p.Side)
 	}
 	result, err := k.measure(ctx, p)
-	if err != nil {
+	if result == nil {
+		result = &pb.ProbeResult{}
+	}
+	if result.PublicKey, result.Addresses = key, addresses; err != nil {
 		return result, err
 	}
-	result.PublicKey, result.Addresses = key, addresses
 	if p.Side == pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE || own.GetPublicKey() != result.PublicKey {
 		return result, nil // a target that the source does not know yet is asked again when it does
 	}

@@ -234,7 +234,8 @@ func (d *Daemon) lookAtRoute(ctx context.Context, key routeKey, by *prober, fail
 	if !archive.Retryable(detail.GetCode()) {
 		return true, d.routeState(ctx, row, pb.RouteState_ROUTE_STATE_FAILED, result, detail)
 	}
-	if d.patient(row, result, failures) || row.State == pb.RouteState_ROUTE_STATE_DEGRADED {
+	isFull := detail.GetCode() == pb.ErrorCode_ERROR_CODE_NO_SPACE // a restore from this disk may wait for the key
+	if !isFull && d.patient(row, result, failures) || row.State == pb.RouteState_ROUTE_STATE_DEGRADED {
 		return false, err
 	}
 	return false, errors.Join(err, d.routeState(ctx, row, pb.RouteState_ROUTE_STATE_DEGRADED, result, detail))

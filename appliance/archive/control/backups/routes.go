@@ -37,7 +37,9 @@ func (s *Service) passageOf(ctx context.Context, from, to *batch.Machine) (passa
 	patient, cancel := context.WithTimeout(ctx, probePatience)
 	defer cancel()
 	for err == nil {
-		if v, _, err = s.o.Routes.Show(ctx, id.String()); v.Verdict.State != pb.RouteState_ROUTE_STATE_PROVISIONING || patient.Err() != nil {
+		v, _, err = s.o.Routes.Show(ctx, id.String())
+		hasKeys := v.Message.GetTarget().GetPeer().GetPublicKey() != "" && v.Verdict.State != pb.RouteState_ROUTE_STATE_PROVISIONING
+		if hasKeys || v.Failed() || patient.Err() != nil {
 			break
 		}
 		select {

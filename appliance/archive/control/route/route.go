@@ -443,11 +443,13 @@ func (r *Routes) settle(tx *store.Tx, routeNo int64) error {
 	return r.replaceDropped(tx, &row, f)
 }
 
-// turn reports whether the source has left a probe file that the target has not been asked to read.
+// turn reports whether the source has left a probe file that the target has not been asked to read. A source that is too full for
+// that has still told its key, and its backups can be restored over streams.
 func turn(f Facts) bool {
 	s, t := f.Source.Side, f.Target.Side
 	return !f.Removing && !f.Broken && s != nil && s.Accepted && !s.Quarantined && s.LastSequence > s.FreshAfter &&
-		s.State == pb.RouteState_ROUTE_STATE_READY && (t == nil || t.Nonce != s.Nonce && (t.Accepted || t.refused() || t.unasked()) && !t.Quarantined)
+		(s.State == pb.RouteState_ROUTE_STATE_READY || s.Error.GetCode() == pb.ErrorCode_ERROR_CODE_NO_SPACE && s.Probe.GetPublicKey() != "") &&
+		(t == nil || t.Nonce != s.Nonce && (t.Accepted || t.refused() || t.unasked()) && !t.Quarantined)
 }
 
 // facts reads what a route is judged from.
