@@ -27,7 +27,7 @@ import (
 )
 
 // onAnotherDevice makes a directory on another file system than that of path.
-func onAnotherDevice(t *testing.T, path string) string {
+func onAnotherDevice(t testing.TB, path string) string {
 	var ours, theirs unix.Stat_t
 	testkit.NoError(t, unix.Stat(path, &ours))
 	for _, parent := range []string{"/dev/shm", "/var/tmp"} {
@@ -45,7 +45,7 @@ func onAnotherDevice(t *testing.T, path string) string {
 
 // machines runs command lines on machines without systemd, each of which is a home directory.
 type machines struct {
-	t      *testing.T
+	t      testing.TB
 	server *process
 }
 

@@ -3,285 +3,229 @@
 package e2e
 
 import (
-	"crypto/rand"
-	"encoding/binary"
-	"encoding/json"
 	"fmt"
-	"io"
+	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"signalbox/appliance/appliancetest/testkit"
-	"signalbox/appliance/archive/files/beneath/beneathtest"
+	"signalbox/appliance/daemonhost"
 )
 
-// BenchmarkFolderBesideRsync is the CPU time of the server and both daemons for a policy's first copy of a folder, and for one
-// changed file, over that of rsync on loopback. The first copy's baseline includes sha256sum at both ends. It runs once.
-func BenchmarkFolderBesideRsync(b *testing.B) {
-	binary := benchBinary(b)
-	for _, c := range []struct {
-		name        string
-		files, size int
-	}{{"2000-small", 2000, 4 << 10}, {"20000-small", 20_000, 4 << 10}, {"2GiB", 8, 256 << 20}, {"200000-small", 200_000, 100}} {
-		b.Run(c.name, func(b *testing.B) {
-			f := newFolderBench(b, binary)
-			f.fill(0, c.files, c.size)
-			f.change("first")
-			baseline := f.rsync() + f.sums(f.from.path("content", "photos")) + f.sums(f.mirror)
-			first, _ := f.measure(func() { f.run("policies", "enable", "keep", "--yes") })
-			b.ReportMetric(first, "first-s")
-			b.ReportMetric(first/baseline, "first/baseline")
-
-			f.measure(func() { f.change("settle") }) // what the first copy has left to do is no cost of a change
-			f.rsync()
-			const changes = 3
-			var changed, read, rsync float64
-			written := f.serverWritten()
-			for i := range changes {
-				seconds, bytes := f.measure(func() { f.change(strings.Repeat("again", i+1)) })
-				changed, read, rsync = changed+seconds, read+bytes, rsync+f.rsync()
-			}
-			b.ReportMetric(changed/changes, "change-s")
-			b.ReportMetric(changed/rsync, "change/rsync")
-			b.ReportMetric(read/changes/(1<<20), "change-MiB-read")
-			b.ReportMetric((f.serverWritten()-written)/changes/1e6, "change-MB-written-by-server")
-			b.ReportMetric(f.peak(), "peak-MiB")
-		})
-	}
-}
-
-// BenchmarkFolderOnDisks counts what the disks see of a folder of small files: the flushes of its first copy, and the directories that
-// a routine check reads at the target when nothing has changed. Each daemon has one disk for its roots and one for its database.
-// It needs root, and runs once.
-func BenchmarkFolderOnDisks(b *testing.B) {
-	binary := benchBinary(b)
-	for _, files := range []int{2000, 20_000} {
-		b.Run(fmt.Sprint(files), func(b *testing.B) {
-			disks := map[string]*beneathtest.Disk{}
-			f := newFolderBench(b, binary, func(d *daemonProcess, role string) {
-				token := testkit.Must(os.ReadFile(filepath.Join(d.dir, "daemon.token")))
-				disks[role] = beneathtest.NewDisk(b, "ext4", d.dir)
-				disks[role+"-database"] = beneathtest.NewDisk(b, "ext4", d.path("state", ""))
-				testkit.NoError(b, os.WriteFile(filepath.Join(d.dir, "daemon.token"), token, 0o600), os.Mkdir(d.path("content", ""), 0o755))
-			})
-			f.fill(0, files, 4<<10)
-			before := map[string]int64{}
-			for name, d := range disks {
-				d.Sync()
-				before[name] = d.Flushes()
-			}
-			f.measure(func() { f.run("policies", "enable", "keep", "--yes") })
-			for name, d := range disks {
-				b.ReportMetric(float64(d.Flushes()-before[name]), name+"-flushes")
-			}
-			check := func() { f.run("policies", "show", "keep", "--rescan") }
-			check()
-			b.ReportMetric(float64(f.directoriesOpened(f.to.path("content", "photos"), check)), "idle-target-opens")
-		})
-	}
-}
-
-// directoriesOpened counts the opens of a directory and of those directly in it.
-func (f *folderBench) directoriesOpened(dir string, during func()) (opens int) {
-	fd := testkit.Must(unix.InotifyInit1(unix.IN_NONBLOCK | unix.IN_CLOEXEC))
-	defer unix.Close(fd)
-	testkit.Must(unix.InotifyAddWatch(fd, dir, unix.IN_OPEN))
-	during()
-	buf := make([]byte, 1<<20)
-	n, _ := unix.Read(fd, buf) // EAGAIN: there were none
-	for at := 0; at < n; opens++ {
-		at += unix.SizeofInotifyEvent + int(binary.NativeEndian.Uint32(buf[at+12:]))
-	}
-	return opens
-}
-
-// benchBinary is the program that is measured. SIGNALBOX_BENCH_BINARY names another, such as an earlier build.
-func benchBinary(b *testing.B) string {
-	if other := os.Getenv("SIGNALBOX_BENCH_BINARY"); other != "" {
-		return other
-	}
-	return buildBinary(b)
-}
-
-// BenchmarkMemoryOfALargeFolder is the resident memory of the largest process while a policy adopts a copy that rsync has made,
-// brings the last 50,000 files, scrubs the folder and evicts it. It runs once.
-func BenchmarkMemoryOfALargeFolder(b *testing.B) {
+// BenchmarkBackupBesidePeers is the CPU time of a first backup, of one after an edit, of a listing and of a restore. Signalbox's is that
+// of the server, both daemons and the command line. restic and Borg are measured if they are installed. It runs once.
+func BenchmarkBackupBesidePeers(b *testing.B) {
 	binary := buildBinary(b)
-	for _, files := range []int{250_000, 1_000_000} {
-		b.Run(fmt.Sprint(files), func(b *testing.B) {
-			f := newFolderBench(b, binary)
-			seeded := files - 50_000
-			f.fill(0, seeded, 100)
-			f.must(exec.Command("rsync", "-a", f.from.path("content", "photos"), f.to.path("content", "")).Run())
-			f.run("policies", "enable", "keep", "--yes")
-			f.await(f.policyMet)
-			b.ReportMetric(f.peak(), "adoption-MiB")
-			growth, _ := f.measure(func() { f.fill(seeded, files, 100) })
-			b.ReportMetric(growth, "growth-s")
-			b.ReportMetric(f.peak(), "growth-MiB")
-			f.run("copies", "scrub", "photos", "--watch")
-			b.ReportMetric(f.peak(), "scrub-MiB")
-			f.run("policies", "update", "keep", "--evict", "--retention", "0s", "--enable", "--yes")
-			f.await(func() bool {
-				_, err := os.Stat(f.from.path("content", "photos"))
-				return os.IsNotExist(err) && f.jobs()[0].State == "completed" && f.policyMet()
-			})
-			b.ReportMetric(f.peak(), "peak-MiB")
+	for _, c := range []struct {
+		name                 string
+		small, perDir, large int
+	}{{"2000", 2000, 50, 0}, {"20000", 20_000, 50, 0}, {"200000", 200_000, 50, 0}, {"nested+400MB", 20_000, 50, 4}, {"flat+400MB", 20_000, 0, 4}} {
+		b.Run(c.name, func(b *testing.B) {
+			f := newBackupBench(b, binary, c.perDir)
+			for i := range c.small {
+				f.write(f.smallFile(i), 1024+f.random.Uint64()%7168)
+			}
+			for i := range c.large {
+				f.write(fmt.Sprintf("%s/large-%d", f.src, i), 100e6)
+			}
+			for _, p := range f.programs() {
+				measure := func(step string, runs int, do func(run int)) {
+					syscall.Sync()
+					b.ReportMetric(f.seconds(step+"-"+p.name, func() {
+						for run := range runs {
+							do(run)
+						}
+					})/float64(runs), step+"-"+p.name+"-s")
+				}
+				const edits = 5
+				measure("first", 1, p.backUp)
+				written := f.serverWritten()
+				measure("edit", edits, func(run int) {
+					f.write(f.smallFile(7), 2000)
+					p.backUp(1 + run)
+				})
+				if p.name == "signalbox" {
+					b.ReportMetric((f.serverWritten()-written)/edits/1e6, "edit-server-MB")
+				}
+				if p.list != nil {
+					measure("list", 1, func(int) { p.list() })
+				}
+				if p.restore != nil {
+					into := onAnotherDevice(b, f.server.dir)
+					measure("restore", 1, func(int) { p.restore(into) })
+					restored, _ := filepath.Glob(f.src + "/restored-*")
+					f.command("rm", append(restored, "-r", into)...)
+				}
+			}
 		})
 	}
 }
 
-type folderBench struct {
-	libraries
-	from, to *daemonProcess
-	mirror   string
+// BenchmarkBackupMemory is the peak of resident memory in each process, up to each step of the life of a million files. It runs once.
+func BenchmarkBackupMemory(b *testing.B) {
+	binary := buildBinary(b)
+	for name, perDir := range map[string]int{"nested": 50, "flat": 0} {
+		b.Run(name, func(b *testing.B) {
+			f := newBackupBench(b, binary, perDir)
+			for i := range 1_000_000 {
+				f.write(f.smallFile(i), 16)
+			}
+			step := func(name string, do func()) {
+				f.seconds(name, do)
+				for who, pid := range f.pids() {
+					b.ReportMetric(procField(b, pid, "status", "VmHWM:")/1024, name+"-"+who+"-MiB")
+				}
+			}
+			step("1-first", func() { f.backUp(0) })
+			f.write(f.smallFile(7), 20)
+			step("2-edit", func() { f.backUp(1) })
+			step("3-restore", func() { f.signalbox("versions", "restore", f.src, "--beside", "--yes", "--watch", "--wait", "1h") })
+		})
+	}
 }
 
-func newFolderBench(b *testing.B, binary string, prepare ...func(d *daemonProcess, role string)) *folderBench {
-	f := &folderBench{libraries: libraries{b: b, control: newProcess(b, binary)}, mirror: b.TempDir()}
-	f.control.start()
-	f.from, f.to = bareMachine(b, f.control, "nas"), bareMachine(b, f.control, "vault")
-	for _, change := range prepare {
-		change(f.from, "source")
-		change(f.to, "target")
-	}
-	for _, d := range []*daemonProcess{f.from, f.to} {
-		d.setUp(f.control, nil, "--listen", "127.0.0.1:"+freeLoopbackPort(b))
-		d.start()
-	}
-	f.pids = map[string][]int{"server": {f.control.cmd.Process.Pid}, "source": {f.from.cmd.Process.Pid}, "target": {f.to.cmd.Process.Pid}}
-	f.run("policies", "create", "keep", "--from", "nas", "--all", "--copies", "1", "--on", "vault", "--refresh", "--keep-free", "1MiB")
+// backupBench has its source on another file system than the destinations of all programs.
+type backupBench struct {
+	b         *testing.B
+	server    *process
+	home, src string
+	perDir    int // 0: all files lie at the top
+	random    *rand.ChaCha8
+}
+
+func newBackupBench(b *testing.B, binary string, perDir int) *backupBench {
+	f := &backupBench{b: b, server: newProcess(b, binary), perDir: perDir, random: rand.NewChaCha8([32]byte{})}
+	f.server.start()
+	f.src, f.home = onAnotherDevice(b, f.server.dir), machines{b, f.server}.add()
 	return f
 }
 
-func freeLoopbackPort(b *testing.B) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		b.Fatal(err)
+func (f *backupBench) smallFile(i int) string {
+	if f.perDir == 0 {
+		return fmt.Sprintf("%s/file-%07d.txt", f.src, i)
 	}
-	defer l.Close()
-	return strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
+	return fmt.Sprintf("%s/top/d%d/d%d/file-%07d.txt", f.src, i/f.perDir/20, i/f.perDir, i)
 }
 
-func (f *folderBench) fill(from, to, size int) {
-	for i := from; i < to; i++ {
-		name := f.from.path("content", fmt.Sprintf("photos/%03d/%06d.jpg", i/200, i))
-		f.must(os.MkdirAll(filepath.Dir(name), 0o755))
-		out, err := os.Create(name)
-		f.must(err)
-		_, err = io.CopyN(out, rand.Reader, int64(size))
-		f.must(err)
-		f.must(out.Close())
+func (f *backupBench) write(path string, size uint64) {
+	data := make([]byte, size)
+	testkit.Must(f.random.Read(data))
+	testkit.NoError(f.b, os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, data, 0o644))
+}
+
+func (f *backupBench) command(name string, args ...string) {
+	if out, err := exec.Command(name, args...).CombinedOutput(); err != nil {
+		f.b.Fatalf("%s %q: %v\n%s", name, args, err, out)
 	}
 }
 
-func (f *folderBench) change(text string) {
-	f.must(os.WriteFile(f.from.path("content", "photos/note"), []byte(text), 0o644))
+func (f *backupBench) signalbox(args ...string) {
+	f.command("env", append([]string{"-i", "HOME=" + f.home, f.server.binary, "--data-dir", f.server.dir}, args...)...)
 }
 
-// measure returns the CPU seconds until the policy is met again, and the bytes that the daemons have read from any file or socket.
-func (f *folderBench) measure(cause func()) (seconds, read float64) {
-	before, readBefore, jobs := f.cpu(), f.procSum("io", "rchar:"), len(f.jobs())
-	cause()
-	f.run("inventory", "resources", "nas", "--rescan")
-	f.await(func() bool {
-		now := f.jobs()
-		return len(now) > jobs && now[0].State == "completed" && f.policyMet()
-	})
-	<-time.After(3 * time.Second) // the daemons remove the job's own files
-	for who, ms := range f.cpu() {
-		f.b.Logf("%s: %.2f s", who, (ms-before[who])/1000)
-		seconds += (ms - before[who]) / 1000
+func (f *backupBench) backUp(run int) {
+	if run == 0 {
+		f.signalbox("folders", "add", f.src, "--to", f.b.TempDir(), "--machine", "desk", "--separate-disks")
 	}
-	return seconds, f.procSum("io", "rchar:") - readBefore
+	f.signalbox("folders", "run")
 }
 
-func (f *folderBench) await(done func() bool) {
-	for deadline := time.Now().Add(2 * time.Hour); !done(); <-time.After(time.Second) {
-		if time.Now().After(deadline) {
-			f.b.Fatalf("%s", f.run("policies", "show", "keep"))
+// program backs the source up. A step that is nil is not measured.
+type program struct {
+	name    string
+	backUp  func(run int)
+	list    func() // the versions of one file
+	restore func(into string)
+}
+
+func (f *backupBench) programs() []program {
+	run, src, mirror, linked, archive := f.command, f.src, f.b.TempDir(), f.b.TempDir(), ""
+	all := []program{{
+		name:    "rsync",
+		backUp:  func(int) { run("rsync", "-a", "--delete", src+"/", mirror) },
+		restore: func(into string) { run("rsync", "-a", mirror+"/", into) },
+	}, {name: "link-dest", backUp: func(n int) {
+		run("rsync", "-a", fmt.Sprintf("--link-dest=%s/%d", linked, n-1), src+"/", fmt.Sprintf("%s/%d", linked, n))
+	}}}
+	for _, name := range []string{"RESTIC_REPOSITORY", "RESTIC_CACHE_DIR", "RESTIC_PASSWORD", "BORG_REPO", "BORG_BASE_DIR"} {
+		f.b.Setenv(name, f.b.TempDir())
+	}
+	if _, err := exec.LookPath("restic"); err == nil {
+		run("restic", "init")
+		all = append(all, program{"restic", func(int) { run("restic", "backup", "-q", src) }, func() { run("restic", "find", f.smallFile(7)) },
+			func(into string) { run("restic", "restore", "-q", "latest", "--target", into) }})
+	}
+	if _, err := exec.LookPath("borg"); err == nil {
+		run("borg", "init", "--encryption=none")
+		all = append(all, program{"borg", func(n int) {
+			archive = fmt.Sprint("::", n)
+			run("borg", "create", archive, src)
+		}, func() { run("borg", "list", archive, f.smallFile(7)[1:]) }, func(into string) { run("env", "-C", into, "borg", "extract", archive) }})
+	}
+	return append(all, program{"signalbox", f.backUp, func() { f.signalbox("versions", "list", f.smallFile(7)) },
+		func(string) { f.signalbox("versions", "restore", src, "--beside", "--yes", "--watch") }})
+}
+
+// pids asks each daemon's socket who listens.
+func (f *backupBench) pids() map[string]int {
+	all := map[string]int{"server": f.server.cmd.Process.Pid}
+	sockets, _ := filepath.Glob(f.home + "/signalbox-daemon/*/daemon-state/" + daemonhost.SocketFile)
+	for _, socket := range sockets {
+		conn := testkit.Must(net.Dial("unix", socket))
+		file := testkit.Must(conn.(*net.UnixConn).File())
+		who := "destination"
+		if strings.Contains(socket, filepath.Base(f.src)) {
+			who = "source"
 		}
+		all[who] = int(testkit.Must(unix.GetsockoptUcred(int(file.Fd()), unix.SOL_SOCKET, unix.SO_PEERCRED)).Pid)
+		testkit.NoError(f.b, file.Close(), conn.Close())
 	}
+	return all
 }
 
-func (f *folderBench) policyMet() bool {
-	var shown struct {
-		Plan struct{ Counts map[string]int }
+func (f *backupBench) used() map[string]time.Duration {
+	var children syscall.Rusage
+	testkit.NoError(f.b, syscall.Getrusage(syscall.RUSAGE_CHILDREN, &children))
+	used := map[string]time.Duration{"commands": time.Duration(children.Utime.Nano() + children.Stime.Nano())}
+	for who, pid := range f.pids() {
+		const scheduled = 2 // with the complement of the pid, as clock_getcpuclockid(3) makes it
+		var t unix.Timespec
+		testkit.NoError(f.b, unix.ClockGettime(int32(^pid<<3|scheduled), &t))
+		used[who] = time.Duration(t.Nano())
 	}
-	f.must(json.Unmarshal(f.run("policies", "show", "keep"), &shown))
-	return shown.Plan.Counts["met"] == 1
+	return used
 }
 
-func (f *folderBench) procField(pid int, file, key string) float64 {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, file))
-	f.must(err)
-	_, rest, _ := strings.Cut(string(text), key)
-	n, err := strconv.ParseFloat(strings.Fields(rest)[0], 64)
-	f.must(err)
-	return n
-}
-
-func (f *folderBench) procSum(file, key string) float64 {
-	return f.procField(f.from.cmd.Process.Pid, file, key) + f.procField(f.to.cmd.Process.Pid, file, key)
+// seconds is the CPU time of all processes during do.
+func (f *backupBench) seconds(step string, do func()) (sum float64) {
+	before := f.used()
+	do()
+	used := f.used()
+	for who := range used {
+		used[who] = (used[who] - before[who]).Round(time.Millisecond)
+		sum += used[who].Seconds()
+	}
+	if len(f.pids()) > 1 {
+		f.b.Log(step, used)
+	}
+	return sum
 }
 
 // serverWritten includes what the server writes to sockets.
-func (f *folderBench) serverWritten() float64 {
-	return f.procField(f.control.cmd.Process.Pid, "io", "wchar:")
+func (f *backupBench) serverWritten() float64 {
+	return procField(f.b, f.server.cmd.Process.Pid, "io", "wchar:")
 }
 
-// peak is the resident memory of the largest process.
-func (f *folderBench) peak() (most float64) {
-	for who, pids := range f.pids {
-		mib := f.procField(pids[0], "status", "VmHWM:") / 1024
-		f.b.Logf("%s: at most %.0f MiB", who, mib)
-		most = max(most, mib)
-	}
-	return most
-}
-
-func cpuOf(commands ...*exec.Cmd) (seconds float64) {
-	for _, c := range commands {
-		seconds += (c.ProcessState.UserTime() + c.ProcessState.SystemTime()).Seconds()
-	}
-	return seconds
-}
-
-func (f *folderBench) sums(dir string) float64 {
-	c := exec.Command("find", dir, "-type", "f", "-exec", "sha256sum", "{}", "+")
-	f.must(c.Run())
-	return cpuOf(c)
-}
-
-// rsync updates the mirror from a daemon that serves one connection.
-func (f *folderBench) rsync() float64 {
-	config := filepath.Join(f.b.TempDir(), "rsyncd.conf")
-	f.must(os.WriteFile(config, fmt.Appendf(nil, "use chroot = no\nuid = %d\ngid = %d\nlog file = /dev/null\n[photos]\npath = %s\n", os.Getuid(), os.Getgid(),
-		f.from.path("content", "photos")), 0o600))
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	f.must(err)
-	defer l.Close()
-	client := exec.Command("rsync", "-a", "--fsync", "--delete", "rsync://"+l.Addr().String()+"/photos/", f.mirror)
-	f.must(client.Start())
-	conn, err := l.Accept()
-	f.must(err)
-	socket, err := conn.(*net.TCPConn).File()
-	f.must(err)
-	server := exec.Command("rsync", "--daemon", "--config", config)
-	server.Stdin = socket
-	f.must(server.Start())
-	f.must(socket.Close())
-	f.must(conn.Close())
-	f.must(client.Wait())
-	f.must(server.Wait())
-	f.b.Logf("rsync: %.2f s", cpuOf(client, server))
-	return cpuOf(client, server)
+func procField(b *testing.B, pid int, file, key string) float64 {
+	_, rest, _ := strings.Cut(string(testkit.Must(os.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, file)))), key)
+	return testkit.Must(strconv.ParseFloat(strings.Fields(rest)[0], 64))
 }
