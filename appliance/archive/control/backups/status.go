@@ -38,6 +38,7 @@ const (
 	Failed  Trouble = "failed"
 	Changed Trouble = "changed" // another program, or the disk, has changed the copy
 	Blocked Trouble = "blocked"
+	OneDisk Trouble = "one_disk" // has both ends
 )
 
 // Finding is one thing to say about a backup.
@@ -343,7 +344,7 @@ func (j *judge) unproven() {
 	case d != nil && (j.sharing == copies.Yes || j.sharing == copies.Unknown && !d.SeparateDisks):
 		j.add(AtRisk, "", d.AddCommand(), "the directory and its backup are not known to be on different disks")
 	case j.sharing == copies.Yes:
-		j.add(AtRisk, Blocked, "", "the directory and its backup are on the same disk")
+		j.add(AtRisk, OneDisk, "", "the directory and its backup are on the same disk")
 	case !j.VerifiedAt.IsZero() && j.now.Sub(j.VerifiedAt) > maxAge:
 		j.add(AtRisk, "", "signalbox copies scrub --all --daemon "+human.ShellWord(j.To.Name), "the copy has not been verified for %s",
 			human.FlooredSpan(j.now.Sub(j.VerifiedAt)))

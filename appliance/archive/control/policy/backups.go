@@ -102,10 +102,13 @@ func (pl *planner) statusRows(b *backups.Status) (rows []Decision) {
 	if b.State == backups.Safe {
 		d.Verdict, d.Copies, d.At = Met, 2, []string{b.From.Name, b.To.Name}
 	}
-	if len(b.Troubles) == 0 {
-		return []Decision{d}
-	}
 	for _, t := range b.Troubles {
+		if t.Trouble == backups.OneDisk && pl.p.Rule.Copies == 1 { // the rule asks for no more
+			if b.Finding == t {
+				d.Verdict, d.Copies, d.At = Met, 1, []string{b.From.Name, b.To.Name}
+			}
+			continue
+		}
 		row := d
 		row.Verdict, row.Why, row.Lost, row.kind = Unmet, withNext(t), t.Forgettable, troubleKinds[t.Trouble]
 		if t.Trouble == backups.NoSpace {
@@ -118,6 +121,9 @@ func (pl *planner) statusRows(b *backups.Status) (rows []Decision) {
 			row.Held = &HeldChange{ID: b.HoldID(), Root: b.SourceRoot, Target: b.Holder(), Since: b.PinnedSince}
 		}
 		rows = append(rows, row)
+	}
+	if len(rows) == 0 {
+		return []Decision{d}
 	}
 	return rows
 }
