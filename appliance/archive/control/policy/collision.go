@@ -2,8 +2,10 @@ package policy
 
 import (
 	"context"
+	"path"
 	"slices"
 
+	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/backups"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
@@ -51,12 +53,20 @@ func (pl *planner) borrowedCopy(c *copies.Content, source *copies.Copy) (_ outco
 	return outcome{}, false
 }
 
-// Review implements batch.Warden. It drops a first copy whose destination has been taken since the plan, so that the two folders are
-// compared before they are mixed.
+// Review implements batch.Warden. It drops a first copy whose destination has been taken since the plan, so that the planner sees the two
+// folders before they are mixed.
 func (s *Service) Review(ctx context.Context, it *batch.Item, preview *preflight.Preview) (dropped bool, err error) {
-	isFirstCopy := it.Request.Operation == transfer && isFolderKey(it.Content) && !it.Request.AddOnly
-	if !isFirstCopy || !preview.Draft.GetBaseline().GetBackendHasResource() {
+	if it.Request.Operation != transfer || !isFolderKey(it.Content) || it.Request.AddOnly {
 		return false, nil
+	}
+	to := preview.Draft.GetDestination()
+	place := path.Join(to.GetRelativeDir(), preview.Draft.GetSource().GetIdentity().GetDisplayName())
+	err = s.o.Store.View(ctx, func(tx store.Reader) (err error) {
+		dropped, err = selectMadeByJob(tx, spot{it.TargetNo, archive.FolderID(to.GetContentRootId(), place)})
+		return err
+	})
+	if err != nil || !dropped {
+		return false, err
 	}
 	return true, s.update(ctx, func(tx *store.Tx, _ *world) error { return batch.Drop(tx, it.BatchNo, it.No) })
 }
