@@ -106,8 +106,6 @@ func TestAFolderEvictedWithoutAListOfItsFilesRefills(t *testing.T) {
 	r.later(2 * time.Hour)
 	r.Eventually("the purges", func() bool { return len(trash(t, r.from.machine)) == 0 })
 
-	upgrade() // with a copy that has grown
-	r.plans("Camera met: 1 copy")
 	must(t, os.Remove(r.to.at("Camera/01.jpg")))
 	r.plans("lacks 1 file (Camera/01.jpg)", "Camera met")
 }

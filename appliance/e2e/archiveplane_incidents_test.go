@@ -126,7 +126,7 @@ func TestWhatFollowsAMissingDiskIsNoSecondAlert(t *testing.T) {
 			r.keeps(func(rule *shape.PolicyRule) {
 				rule.Refresh, rule.Select.All, rule.Select.Paths = true, false, []string{"from-content"}
 			})
-			r.plans("letters met")
+			r.plans("met: copied")
 			r.rest()
 			alerts := r.catchAll()
 			m := map[string]*machine{"from": r.nas, "to": r.vault}[side]

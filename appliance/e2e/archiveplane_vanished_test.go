@@ -86,5 +86,5 @@ func TestFilesThatCannotBeReadNeedAttentionUntilTheyAreIgnored(t *testing.T) {
 	r.has(r.to, "photos/private/01.jpg", "the picture photos/private1")
 	r.needsAttention("is blocked")
 	r.keeps(func(rule *shape.PolicyRule) { rule.Refresh, rule.Ignore = true, &[]string{"private/"} })
-	r.plans("photos met")
+	r.plans("met: copied")
 }

@@ -1,9 +1,9 @@
 package copies
 
 import (
+	"path"
 	"time"
 
-	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/store"
 )
 
@@ -48,9 +48,32 @@ func selectRestoring(tx store.Reader) ([]*Machine, error) {
 		AND EXISTS (SELECT 1 FROM archive_copies c WHERE c.daemon_no = d.daemon_no AND c.outdated > 0 AND c.changed = ?)`, restored)
 }
 
-// CopiedFrom reports whether a job made a copy from another daemon's resource, and last verified it as this content.
-func CopiedFrom(tx store.Reader, daemonNo int64, made *pb.ResourceRef, originNo int64, origin string) (is bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_copies WHERE daemon_no = ? AND resource_id = ? AND verified_key = ?
-		AND origin_daemon_no = ? AND origin_resource = ?)`, daemonNo, made.GetResourceId(), KeyOf(made.GetIdentity()), originNo, origin).Scan(&is)
-	return is, err
+// noteWhole notes the latest reading that covers all files of a folder as it is listed.
+func noteWhole(tx *store.Tx, p place, key string, files uint32) error {
+	const latest = `max(iif(verified_key = ?3 AND verified_files >= ?4, verified_at, 0), iif(report_key = ?3, coalesce(scrubbed_at, 0), 0))`
+	return exec(tx, `UPDATE archive_copies SET whole_at = `+latest+`, vacated_key = iif(vacated_key = ?3, '', vacated_key)
+		WHERE daemon_no = ?1 AND resource_id = ?2 AND `+latest+` > coalesce(whole_at, 0)`,
+		p.daemonNo, p.resource, key, int64(files))
+}
+
+// noteWholeJob does so for a transfer that has made the folder, or has read all that its source has.
+func noteWholeJob(tx *store.Tx, p place, j *proven) error {
+	return exec(tx, `UPDATE archive_copies SET whole_at = ? WHERE daemon_no = ? AND resource_id = ?
+		AND (? OR EXISTS (SELECT 1 FROM archive_previews WHERE job_no = ? AND summary ->> 'reads_all'))`,
+		j.verifiedAt, p.daemonNo, p.resource, !j.def.GetBaseline().GetBackendHasResource() && j.def.GetTree() != nil, j.no)
+}
+
+// OtherOrigin names the folder from which a job has made a copy, unless that is the given source or is no longer listed.
+func OtherOrigin(tx store.Reader, daemonNo int64, copyID string, sourceNo int64, sourceID string) (name string, err error) {
+	var summary []byte
+	found, err := store.Found(tx.QueryRow(`SELECT d.name, r.summary FROM archive_copies c
+		CROSS JOIN daemon_resources r ON r.daemon_no = c.origin_daemon_no AND r.resource_id = c.origin_resource
+		CROSS JOIN daemons d ON d.daemon_no = r.daemon_no
+		WHERE c.daemon_no = ? AND c.resource_id = ? AND (r.daemon_no, r.resource_id) <> (?, ?) AND r.absent = 0`,
+		daemonNo, copyID, sourceNo, sourceID).Scan(&name, &summary))
+	if !found {
+		return "", err
+	}
+	s, err := readSummary(summary)
+	return name + ":" + path.Join(s.GetContentRootId(), placeInRoot(s)), err
 }

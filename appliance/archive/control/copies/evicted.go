@@ -62,16 +62,6 @@ func filesOfEvictions(tx store.Reader, list []eviction) (all EvictedFiles, err e
 	return all, nil
 }
 
-// evictionsOf is the history of a folder, as far as it tells evicted files from others.
-func evictionsOf(tx store.Reader, source place) (folder.History, error) {
-	list, err := selectEvictionsFrom(tx, source)
-	if err != nil {
-		return folder.History{}, err
-	}
-	files, err := filesOfEvictions(tx, list)
-	return folder.History{Evicted: files.Away, Restored: files.Restored}, err
-}
-
 // StillEvicted returns the files that are evicted from a daemon's folders of a name, sorted by path.
 func StillEvicted(tx store.Reader, daemonNo int64, name string) ([]folder.File, error) {
 	list, err := selectEvictionsNamed(tx, name)
@@ -82,52 +72,12 @@ func StillEvicted(tx store.Reader, daemonNo int64, name string) ([]folder.File, 
 	return files.Away, err
 }
 
-// Home is the name with which a file was evicted.
-type Home struct {
-	Name, Path string // of the folder, and below its top
-	// Restored: a later job has brought the file back.
-	Restored bool
-}
-
-// Is reports whether a file in the folder of a name still has this one.
-func (h Home) Is(name string, f folder.File) bool { return h.Name == name && h.Path == f.Path }
-
 func contentOf(files []folder.File) map[folder.File]bool {
 	set := make(map[folder.File]bool, len(files))
 	for _, f := range files {
 		set[f.Content()] = true
 	}
 	return set
-}
-
-// EvictedHomes finds the content of files among all evictions, whatever their names are now. Its keys are folder.File.Content.
-func EvictedHomes(tx store.Reader, files []folder.File) (map[folder.File][]Home, error) {
-	if len(files) == 0 {
-		return nil, nil
-	}
-	list, err := selectEvictions(tx)
-	if err != nil {
-		return nil, err
-	}
-	wanted, homes := contentOf(files), map[folder.File][]Home{}
-	for _, e := range list {
-		released, err := EvictedBy(tx, e.jobNo)
-		if err != nil {
-			return nil, err
-		}
-		released = slices.DeleteFunc(released, func(f folder.File) bool { return !wanted[f.Content()] })
-		if len(released) == 0 {
-			continue
-		}
-		back, err := selectRestoredAfter(tx, e)
-		if err != nil {
-			return nil, err
-		}
-		for _, f := range released {
-			homes[f.Content()] = append(homes[f.Content()], Home{e.name, f.Path, folder.Contains(back, f)})
-		}
-	}
-	return homes, nil
 }
 
 // learnRestored notes the folder that a transfer has brought evicted files to, and stops checking evictions that have none left.
@@ -196,4 +146,22 @@ func markIncomplete(list []*Content, at place, daemon, lack string) {
 			c.Reason = fmt.Sprintf("no copy has all of its evicted files; the one at %s %s", daemon, lack)
 		}
 	}
+}
+
+// evictedPerPart bounds a row, and so a transaction.
+const evictedPerPart = 10_000
+
+// EvictedParts cuts what an eviction releases into the parts that StoreEvicted takes.
+func EvictedParts(files []folder.File) [][]folder.File {
+	return slices.Collect(slices.Chunk(files, evictedPerPart))
+}
+
+// evictionsOf tells the evicted files of a folder from others.
+func evictionsOf(tx store.Reader, source place) (folder.History, error) {
+	list, err := selectEvictionsFrom(tx, source)
+	if err != nil {
+		return folder.History{}, err
+	}
+	files, err := filesOfEvictions(tx, list)
+	return folder.History{Evicted: files.Away, Restored: files.Restored}, err
 }

@@ -4,6 +4,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/archive/jobsql"
+	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 
@@ -35,15 +36,6 @@ func selectRestoredAfter(tx store.Reader, e eviction) ([]folder.File, error) {
 	return queryEvicted(tx, `SELECT f.files FROM archive_evicted_files f CROSS JOIN archive_jobs j USING (job_no)
 		WHERE f.daemon_no = ? AND f.resource_id = ? AND f.job_no > ? AND j.`+jobsql.Transfer+` AND NOT j.`+jobsql.Cancelled+` AND NOT `+jobsql.Undone,
 		e.source.daemonNo, e.source.resource, e.jobNo)
-}
-
-// StoreSuperseded stores one of the EvictedParts that an approved refresh replaces or removes. The first replaces what an earlier
-// preflight of the job has stored.
-func StoreSuperseded(tx *store.Tx, jobNo int64, part int, name string, files []folder.File) error {
-	if err := exec(tx, `DELETE FROM archive_superseded_files WHERE job_no = ? AND part >= ?`, jobNo, part); err != nil {
-		return err
-	}
-	return exec(tx, `INSERT INTO archive_superseded_files (job_no, part, name, files) VALUES (?, ?, ?, ?)`, jobNo, part, name, folder.Encode(files))
 }
 
 // placeRestored gives the files that a transfer has stored to the folder that it has committed. Until then they count for none.
@@ -79,4 +71,44 @@ func selectLackingEvictions(tx store.Reader) ([]string, error) {
 		return key, err
 	}, `SELECT DISTINCT g.content FROM archive_given_up g CROSS JOIN archive_comparisons c USING (content, job_no)
 		CROSS JOIN archive_jobs j USING (job_no) WHERE c.behind_since IS NOT NULL AND `+sqlReleased+` AND NOT `+sqlIntoBackup)
+}
+
+// sqlReleased selects the evictions, as j, that have released their files and were not restored.
+const sqlReleased = `j.` + jobsql.Evict + ` AND j.committed = 1 AND NOT j.` + jobsql.Cancelled
+
+// scanFiles appends a stored part to a list.
+func scanFiles(row *store.Row, files []folder.File) ([]folder.File, error) {
+	var part []byte
+	if err := row.Scan(&part); err != nil {
+		return nil, err
+	}
+	files, err := folder.Decode(files, part)
+	if err != nil {
+		return nil, fault.Wrap(fault.Corrupt, err, "the files of an eviction cannot be read")
+	}
+	return files, nil
+}
+
+func queryEvicted(tx store.Reader, query string, args ...any) (files []folder.File, err error) {
+	err = store.Each(tx, func(row *store.Row) (err error) {
+		files, err = scanFiles(row, files)
+		return err
+	}, query, args...)
+	folder.Sort(files)
+	return files, err
+}
+
+// EvictedBy reads what the eviction of a folder releases, sorted by path; nothing for a torrent, or a job of an earlier version.
+func EvictedBy(tx store.Reader, jobNo int64) ([]folder.File, error) {
+	return queryEvicted(tx, `SELECT files FROM archive_evicted_files WHERE job_no = ? ORDER BY part`, jobNo)
+}
+
+// StoreEvicted stores one of the EvictedParts. The first replaces what an earlier preflight of the job has stored.
+// A transfer stores the evicted files that it brings back, without a resourceID.
+func StoreEvicted(tx *store.Tx, jobNo int64, part int, daemonNo int64, resourceID string, files []folder.File) error {
+	if err := exec(tx, `DELETE FROM archive_evicted_files WHERE job_no = ? AND part >= ?`, jobNo, part); err != nil {
+		return err
+	}
+	return exec(tx, `INSERT INTO archive_evicted_files (job_no, part, daemon_no, resource_id, files) VALUES (?, ?, ?, ?, ?)`,
+		jobNo, part, daemonNo, resourceID, folder.Encode(files))
 }

@@ -2,7 +2,6 @@ package preflight
 
 import (
 	"context"
-	"slices"
 
 	"signalbox/appliance/archive"
 	known "signalbox/appliance/archive/control/copies"
@@ -15,13 +14,12 @@ type folderFacts struct {
 	Ignore folder.Ignore
 
 	ignoredDirectories archive.IndexSet
-	mirror             *known.Mirror // of the copy at the destination; nil unless a folder is transferred
-	claims             []known.Claim // to that copy
-	verified           bool          // every file of that copy was read at some time, and is unchanged
-	parentChangesOnly  bool          // the job that an eviction rests on has requested only what had changed
-	mustReadAll        bool          // as previewed; evictions and the age of the copy's last reading go by the preview
-	narrowed           bool          // the definition requests only what has changed
-	deferred           uint64        // files that are left for the next job
+	otherOrigin        string // the other folder from which the copy at the destination was made
+	verified           bool   // every file of that copy was read at some time, and is unchanged
+	parentChangesOnly  bool   // the job that an eviction rests on has requested only what had changed
+	mustReadAll        bool   // as previewed; evictions and the age of the copy's last reading go by the preview
+	narrowed           bool   // the definition requests only what has changed
+	deferred           uint64 // files that are left for the next job
 
 }
 
@@ -82,7 +80,7 @@ func (f *File) folderKind() folder.Kind {
 
 // history reads what is known of the copy at the destination of a folder.
 func (p *collector) history(ctx context.Context, f *Facts) error {
-	if f.Operation != transfer || !f.byDigest() || f.Mend != "" {
+	if f.Operation != transfer || !f.byDigest() || f.Mend != "" || f.standing() == nil {
 		return nil
 	}
 	there := f.Occupant
@@ -90,44 +88,12 @@ func (p *collector) history(ctx context.Context, f *Facts) error {
 		there = f.TargetResource
 	}
 	return p.store.View(ctx, func(tx store.Reader) (err error) {
-		if f.standing() != nil {
-			f.verified, err = known.Verified(tx, f.Target.Ref.No, there)
-		}
+		f.verified, err = known.Verified(tx, f.Target.Ref.No, there)
 		if err != nil {
 			return err
 		}
-		at := known.Location{DaemonNo: f.Target.Ref.No, Path: f.Destination.GetContentRootId() + "/" + f.destinationPath(f.SourceTree.top())}
-		if f.claims, err = known.ClaimsTo(tx, at); err != nil {
-			return err
-		}
-		f.mirror, err = known.LoadMirror(tx, f.Source.Ref.No, f.Resource, at, there.GetResource().GetResourceId())
-		return err
-	})
-}
-
-// remember adds what a transfer brings to the history of its copy.
-func (p *Preflight) remember(ctx context.Context, f *Facts) error {
-	m := f.mirror
-	if m == nil {
-		return nil
-	}
-
-	mirrored := slices.Clone(m.Mirrored)
-	for i := 0; m.MirrorsAll && f.compared != nil && i < len(f.compared.tree.Files); i++ {
-		mirrored.Add(folder.Below(f.compared.tree.Files[i].Path))
-	}
-	for s := range f.requestedFiles {
-		if !m.Mirrored.Has(folder.Below(s.Path)) {
-			mirrored.Add(folder.Below(s.Path))
-		}
-	}
-	mirrored.Seal()
-	m.Mirrored = mirrored
-	return p.store.Update(ctx, "history of a copy", func(tx *store.Tx) error {
-		if err := f.settleClaims(tx); err != nil {
-			return err
-		}
-		_, err := m.Store(tx) // if a comparison was faster, the one after the job adds the paths
+		f.otherOrigin, err = known.OtherOrigin(tx, f.Target.Ref.No, there.GetResource().GetResourceId(), f.Source.Ref.No,
+			f.Resource.GetResource().GetResourceId())
 		return err
 	})
 }
@@ -175,4 +141,10 @@ func (p *Preflight) storeEvicted(ctx context.Context, jobNo, daemonNo int64, res
 		}
 	}
 	return nil
+}
+
+// mixesFolders reports a user's transfer into the copy of another folder. One of which the source has most files is taken for that of the
+// same folder, which was moved or is relayed. Policies avoid such transfers by themselves.
+func (f *Facts) mixesFolders() bool {
+	return !f.OfPolicy && f.otherOrigin != "" && f.compared != nil && 2*f.compared.present.Count() <= uint64(len(f.compared.tree.Files))
 }

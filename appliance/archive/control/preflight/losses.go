@@ -36,8 +36,8 @@ func losses(f *Facts) (out term.Sentences) {
 	if first, text := f.omissions(); first != nil {
 		out.Addf(term.CodeLeftOut, "%s will be left out and will stay at daemon %s: %s", entryCount(len(f.leftOut)), f.Source.Name, text)
 	}
-	if c, found := f.displaced(); found {
-		out.Addf("copy_of_another", "%s is the copy of %s; if that is another folder, choose another destination", c.Copy.Label(f.Target.Name), c.Label())
+	if f.mixesFolders() {
+		out.Addf("copy_of_another", "the folder at %s is the copy of %q; if that is another folder, choose another destination", f.Target.Name, f.otherOrigin)
 	}
 	var t tally
 	present, linked, inodes := f.present(), f.linked(), pairing{}

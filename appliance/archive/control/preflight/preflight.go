@@ -348,7 +348,7 @@ func (p *Preflight) Check(ctx context.Context, c job.Check) (job.Outcome, error)
 	if detail := checkDefinitionSize(f, def); detail != nil {
 		return outcome(detail), nil
 	}
-	if err := cmp.Or(p.remember(ctx, f), p.rememberEvicted(ctx, f, c.JobNo), p.rememberRestored(ctx, f, c.JobNo)); err != nil {
+	if err := cmp.Or(p.rememberEvicted(ctx, f, c.JobNo), p.rememberRestored(ctx, f, c.JobNo)); err != nil {
 		return job.Outcome{}, err
 	}
 	return job.Outcome{Definition: def}, nil

@@ -24,12 +24,11 @@ type comparison struct {
 	source, copy *Listing
 	terms        Terms
 	history      *History
-	mirrored     PathSet
 	wanted       []File          // missing or edited
 	clashing     map[string]bool // paths that the copy's file system takes for an earlier one
 }
 
-// Compare judges a copy file by file, and brings its history up to date. A copy without a history is adopted if it shares a file
+// Compare judges a copy file by file. One that is not known to be the folder's is adopted if it shares a file
 // with the source and all shared paths agree.
 func Compare(source, copied *Listing, terms Terms, history *History) Difference {
 	if source.Blind || copied.Blind {
@@ -61,8 +60,6 @@ func Compare(source, copied *Listing, terms Terms, history *History) Difference 
 	}
 	c.compareDigests()
 	c.Adopted = history.Adopted || c.Conflicts.Count == 0 && (c.Same > 0 || c.Others() == 0)
-	c.mirrored.Seal()
-	history.Adopted, history.Mirrored, history.MirrorsAll = c.Adopted, c.mirrored, false
 	return c.Difference
 }
 
@@ -88,9 +85,6 @@ func (c *comparison) ignores(f File) bool {
 }
 
 func (c *comparison) onlyAtSource(f File) {
-	if c.history.Mirrored.Has(f.Path) { // a job may be bringing it
-		c.mirrored.Add(f.Path)
-	}
 	switch {
 	case c.ignores(f):
 	case !c.fits(f):
@@ -117,27 +111,19 @@ func (c *comparison) inTheWay(f File) []File {
 
 // lacks counts a file that the copy does not have, by what a transfer would have to replace.
 func (c *comparison) lacks(f File, replaced []File) {
-	group := &c.Edited
+	if slices.ContainsFunc(replaced, c.history.IsEvicted) {
+		c.Reused.Add(f.Path, f.Size)
+		return
+	}
+	group := &c.Conflicts
 	if len(replaced) == 0 {
 		group = &c.Missing
-	}
-	for _, there := range replaced {
-		switch {
-		case c.history.IsEvicted(there):
-			c.Reused.Add(f.Path, f.Size)
-			return
-		case !c.history.Follows(there):
-			group = &c.Conflicts
-		}
 	}
 	group.Add(f.Path, f.Size)
 	c.wanted = append(c.wanted, f)
 }
 
 func (c *comparison) inBoth(f, copied File) {
-	if f.Same(copied) || c.history.Follows(copied) {
-		c.mirrored.Add(f.Path)
-	}
 	switch {
 	case c.ignores(f):
 	case f.Same(copied):
@@ -150,16 +136,11 @@ func (c *comparison) inBoth(f, copied File) {
 }
 
 func (c *comparison) onlyInCopy(f File) {
-	if c.history.Follows(f) {
-		c.mirrored.Add(f.Path)
-	}
 	database, _ := DatabaseOf(f.Path)
 	switch {
 	case skips(c.source.Skipped, f.Path), skips(c.source.Skipped, database): // an earlier version, which stays
 	case c.history.Stays(f):
 		c.Evicted.Add(f.Path, f.Size)
-	case c.history.Follows(f) && !c.terms.Ignore.Ignores(f.Path, false):
-		c.Deleted.Add(f.Path, f.Size)
 	case litter.Ignores(f.Path, false):
 		c.Litter.Add(f.Path, f.Size)
 	default:

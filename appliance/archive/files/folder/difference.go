@@ -53,8 +53,7 @@ type Difference struct {
 
 	// The source's files that keep the copy from counting.
 	Missing   Group `json:"missing,omitzero"`
-	Edited    Group `json:"edited,omitzero"`    // the copy has another version, which came from the source
-	Conflicts Group `json:"conflicts,omitzero"` // it has another version, of unknown origin
+	Conflicts Group `json:"conflicts,omitzero"` // it has another version
 	Reused    Group `json:"reused,omitzero"`    // it has an evicted file of that name
 	Blocked   Group `json:"blocked,omitzero"`   // it has something of that name that its daemon cannot read
 
@@ -70,7 +69,6 @@ type Difference struct {
 	BusySince time.Time `json:"busy_since,omitzero"`
 
 	// What only the copy has.
-	Deleted Group `json:"deleted,omitzero"` // at the source, since it was copied
 	Evicted Group `json:"evicted,omitzero"`
 	Extra   Group `json:"extra,omitzero"`
 	Litter  Group `json:"litter,omitzero"`
@@ -87,7 +85,7 @@ type Difference struct {
 
 // Lacking counts the source's files that keep the copy from counting.
 func (d *Difference) Lacking() int {
-	return d.Missing.Count + d.Edited.Count + d.Conflicts.Count + d.Reused.Count + d.Blocked.Count
+	return d.Missing.Count + d.Conflicts.Count + d.Reused.Count + d.Blocked.Count
 }
 
 // Holds reports whether the copy has every file of the source intact, but for the exceptions.
@@ -97,11 +95,11 @@ func (d *Difference) Holds() bool { return !d.Blind && d.Lacking() == 0 && d.Sam
 func (d *Difference) Pointless() bool { return !d.Blind && d.Lacking() == 0 && d.Same == 0 }
 
 // Others counts the files that only the copy has, without litter.
-func (d *Difference) Others() int { return d.Deleted.Count + d.Evicted.Count + d.Extra.Count }
+func (d *Difference) Others() int { return d.Evicted.Count + d.Extra.Count }
 
 // Lack says what the copy lacks, as in "lacks 1 file (photos/a.jpg)".
 func (d *Difference) Lack(top string) string {
-	return describe(top, " and ", clause{d.Missing, "lacks %s"}, clause{d.Edited, "has another version of %s"},
+	return describe(top, " and ", clause{d.Missing, "lacks %s"},
 		clause{d.Conflicts, "has other content in %s"}, clause{d.Reused, "has evicted files under the names of %s"},
 		clause{d.Blocked, "cannot read what it has under the names of %s"})
 }
@@ -123,8 +121,7 @@ func (d *Difference) Gaps(top string) string {
 
 // Additions names what only the copy at a daemon has.
 func (d *Difference) Additions(top, daemon string) string {
-	at := "only at " + percent(daemon)
-	return describe(top, "; ", clause{d.Deleted, "deleted at the source and " + at + ": %s"}, clause{d.Extra, at + ": %s"})
+	return describe(top, "; ", clause{d.Extra, "only at " + percent(daemon) + ": %s"})
 }
 
 func percent(text string) string { return strings.ReplaceAll(text, "%", "%%") }
