@@ -216,6 +216,11 @@ func dropReport(tx *store.Tx, p place) error {
 		verified_bytes = 0, sent_key = '', whole_at = NULL WHERE daemon_no = ? AND resource_id = ?`, p.daemonNo, p.resource)
 }
 
+func dropScrub(tx *store.Tx, p place) error {
+	return exec(tx, `UPDATE archive_copies SET report = NULL, report_key = '', scrubbed_at = NULL, rotten_since = NULL, whole_at = NULL,
+		verified_key = iif(rotten_since IS NULL, verified_key, '') WHERE daemon_no = ? AND resource_id = ?`, p.daemonNo, p.resource)
+}
+
 // change is a copy whose row of the inventory is to be asked for, and how often that was noted.
 type change struct {
 	resource string

@@ -101,11 +101,19 @@ func (s *Service) take(tx *store.Tx, d archive.DaemonRef, r *pb.CopyReport) erro
 // takeGone follows a scrub that did not find its copy. One that left the inventory earlier was judged then, and asking again
 // would take a folder that was renamed months ago for a new copy that never arrived.
 func (s *Service) takeGone(tx *store.Tx, at place) error {
-	if err := dropReport(tx, at); err != nil {
+	summary, listed, err := selectSummary(tx, at)
+	if err != nil {
 		return err
 	}
-	_, listed, err := selectSummary(tx, at)
-	if err != nil || !listed {
+	// A daemon also forgets its scrubs of what a backup has. What a job has read there stands while the folder has that fingerprint.
+	isBackedUp, err := s.ofBackup(tx)(at.daemonNo, summary)
+	if err != nil {
+		return err
+	}
+	if listed && isBackedUp {
+		return dropScrub(tx, at)
+	}
+	if err := dropReport(tx, at); err != nil || !listed {
 		return err
 	}
 	return s.outdate(tx, at)

@@ -142,9 +142,6 @@ func (pl *planner) giveUp(c *copies.Content) outcome {
 		unread = keeper
 	}
 	_, why := pl.due(c)
-	if unread != nil {
-		println("DBG", unread.Daemon, basis == nil, unread.ReadAt.String(), string(unread.SinceRead), unread.Summary.GetReadState().String())
-	}
 	if unread != nil && unread.SinceRead == copies.Touched {
 		o := waitf("the source stays until the copy at %s has been read again: its files were touched after their verification", unread.Daemon)
 		o.retryAt = pl.now.Add(afterFailedLook)
