@@ -219,11 +219,6 @@ func (k *checker) settle(tx *store.Tx, s *search) error {
 			}
 		}
 	}
-	for host := range s.hosts() { // its daemon finds bit rot only in what it has read under the present name
-		if err := k.order(tx, host.daemon, []string{host.place().resource}, false); err != nil {
-			return err
-		}
-	}
 	tx.Hint(func() { k.o.Hub.Wake(AbsencesKey{}) })
 	tx.Hint(func() { k.o.Hub.Wake(ComparisonsKey{}) })
 	if heir != nil && lacking[heir.place()] {
