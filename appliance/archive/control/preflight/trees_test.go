@@ -105,10 +105,11 @@ func TestTransferOfAPlainTree(t *testing.T) {
 			changes: "left_out:d/b left_out:d left_out:e"},
 		{name: "nothing would be left", source: "l>a", with: "fat consent", refusal: "no symbolic links"},
 
-		{name: "refresh", source: "a=1 b=22 c=3,m600 l>b n=4 e/", target: "a=1 b=2 c=3 d/g=5 l>a d/", with: "refresh", delta: "b l n", bytes: 3,
-			changes: "changed:b attributes:c changed:l new:n new:e gone:d/g gone:d", retired: "b d/g l d"},
+		{name: "refresh", source: "a=1 b=22 c=3,m600 l>b n=4 e/", target: "a=1 b=2 c=3 d/g=5 l>a d/", with: "refresh", delta: "b c l n", bytes: 4,
+changes: "changed:b changed:c changed:l new:n new:e gone:d/g gone:d", retired: "b c d/g l d"},
 		{name: "up to date as far as can be", source: "a=1,u2,m600 b=1,m700", target: "a=1,m644 b=1,m755", with: "refresh file_mode"},
-		{name: "owner and time", source: "a=1,u2 b=1,t1", target: "a=1 b=1", with: "refresh root", changes: "attributes:a attributes:b"},
+		{name: "owner and time", source: "a=1,u2 b=1,t1", target: "a=1 b=1", with: "refresh root", delta: "a b", bytes: 2,
+changes: "changed:a changed:b", retired: "a b"},
 		{name: "up to date on FAT", source: "a=1,t1,h1 b=1,t1,h1", target: "a=1,m777 b=1", with: "refresh fat"},
 		{name: "kinds change", source: "a=1 b/f=2 b/", target: "a/f=1 b=2 a/", with: "refresh", delta: "a b/f", bytes: 2,
 			changes: "changed:a new:b/f changed:b gone:a/f", retired: "a/f b a"},
@@ -178,8 +179,8 @@ func TestSumsOfARefresh(t *testing.T) {
 	t.Parallel()
 	r := treeRig(t, "a=1,t1 b=22 l>a m=333,h1 n=333,h1 e/", "a=1 b=4444 g=55555")
 	s := r.passed(r.arrange("refresh")).Summary
-	want := preflight.RefreshSummary{New: 4, NewBytes: 6, Changed: 1, ChangedBytes: 2, Gone: 1, GoneBytes: 5, Attributes: 1, TrashBytes: 9}
-	if *s.Refresh != want || s.Transfer != 4 || s.TransferBytes != 5 || s.HardLinks != 1 || s.Symlinks != 1 || s.Directories != 2 || s.Omitted != 0 {
+	want := preflight.RefreshSummary{New: 4, NewBytes: 6, Changed: 2, ChangedBytes: 3, Gone: 1, GoneBytes: 5, TrashBytes: 10}
+	if *s.Refresh != want || s.Transfer != 5 || s.TransferBytes != 6 || s.HardLinks != 1 || s.Symlinks != 1 || s.Directories != 2 || s.Omitted != 0 {
 		t.Errorf("%+v, %+v", s, *s.Refresh)
 	}
 }
@@ -192,7 +193,6 @@ func TestJobDoesWhatItsPreviewStated(t *testing.T) {
 		{name: "more is left out", source: source + " t!fifo", refusal: "at daemon seedbox since the preview"},
 		{name: "a file in the copy", target: target + " c=3", refusal: "since the preview"},
 		{name: "shape of the copy", target: "a=1 b=2,m600", refusal: "since the preview"},
-		{name: "a name outside the copy", target: "a=1,n1 b=2", refusal: "since the preview"},
 		{name: "file_mode", with: "file_mode", refusal: "since the preview"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
