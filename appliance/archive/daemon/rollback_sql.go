@@ -21,7 +21,7 @@ var (
 	jobTables = []string{"journal", "outbox", "leases", "commit_records", "commands", "jobs"}
 	// scrubTables hold what is known of the copies, parents first. A rollback carries their rows back, so a field of their JSON
 	// that changes its meaning needs a conversion in statements.
-	scrubTables = []string{"copies", "copy_files", "readings", "read_files"}
+	scrubTables = []string{"copies", "copy_files", "readings", "read_files", "departed_files"}
 )
 
 // partsVersion is the schema from which the files of a copy are stored in parts.

@@ -106,10 +106,10 @@ func TestTransferOfAPlainTree(t *testing.T) {
 		{name: "nothing would be left", source: "l>a", with: "fat consent", refusal: "no symbolic links"},
 
 		{name: "refresh", source: "a=1 b=22 c=3,m600 l>b n=4 e/", target: "a=1 b=2 c=3 d/g=5 l>a d/", with: "refresh", delta: "b c l n", bytes: 4,
-changes: "changed:b changed:c changed:l new:n new:e gone:d/g gone:d", retired: "b c d/g l d"},
+			changes: "changed:b changed:c changed:l new:n new:e gone:d/g gone:d", retired: "b c d/g l d"},
 		{name: "up to date as far as can be", source: "a=1,u2,m600 b=1,m700", target: "a=1,m644 b=1,m755", with: "refresh file_mode"},
 		{name: "owner and time", source: "a=1,u2 b=1,t1", target: "a=1 b=1", with: "refresh root", delta: "a b", bytes: 2,
-changes: "changed:a changed:b", retired: "a b"},
+			changes: "changed:a changed:b", retired: "a b"},
 		{name: "up to date on FAT", source: "a=1,t1,h1 b=1,t1,h1", target: "a=1,m777 b=1", with: "refresh fat"},
 		{name: "kinds change", source: "a=1 b/f=2 b/", target: "a/f=1 b=2 a/", with: "refresh", delta: "a b/f", bytes: 2,
 			changes: "changed:a new:b/f changed:b gone:a/f", retired: "a/f b a"},

@@ -1,5 +1,3 @@
-DROP TABLE departed_files;
-
 DROP TABLE pending_copy_files;
 
 DROP INDEX copy_files_accepted;

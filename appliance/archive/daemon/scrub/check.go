@@ -107,6 +107,11 @@ func (s *Scrubber) List(ctx context.Context, list func(context.Context) (*backen
 	if len(expected) == 0 {
 		return l, nil
 	}
+	for id := range expected {
+		if err := s.noteMissingFolder(ctx, id); err != nil {
+			return nil, err
+		}
+	}
 	return l, s.o.Store.Update(ctx, "scrub.missing", func(tx *store.Tx) error {
 		busy, err := daemon.Refreshing(tx)
 		if err != nil {
@@ -153,6 +158,9 @@ func (s *Scrubber) recallIdentity(ctx context.Context, l *backend.Listing, m *pb
 // Check implements daemon.Scrubs.
 func (s *Scrubber) Check(ctx context.Context, list []*pb.ResourceSummary, routine bool) error {
 	for i, m := range list {
+		if err := s.inherit(ctx, m); err != nil {
+			return err
+		}
 		if err := s.compareListed(ctx, m); err != nil {
 			return err
 		}

@@ -76,6 +76,9 @@ func (s *Scrubber) compareListed(ctx context.Context, m *pb.ResourceSummary) err
 		if err != nil {
 			return false, nil
 		}
+		if err := s.noteDeparted(ctx, c, tree); err != nil {
+			return false, err
+		}
 		find := tree.Places()
 		renames := swaps{stored: s.access(ctx).parts(c), tree: tree}
 		var failed error

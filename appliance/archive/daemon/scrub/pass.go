@@ -48,6 +48,9 @@ func (s *Scrubber) scrub(ctx, reading context.Context, c *record) error {
 	case reading.Err() != nil:
 		err = p.save(paused)
 	case errors.Is(err, errGone):
+		if err = s.noteDeparted(p.storing, c, nil); err != nil {
+			break
+		}
 		p.state, p.pending = state{V1: p.V1, V2: p.V2, Tree: p.Tree, Gone: true}, pending{replaceAll: true}
 		err = p.save(ended)
 	default:
@@ -122,6 +125,11 @@ func (p *pass) begin(ctx context.Context) error {
 	root, err := p.o.Roots.Root(tree.Location.RootID)
 	if err != nil {
 		return err
+	}
+	if tree.Header.GetResource().GetIdentity().GetTreeFingerprint() != p.Tree {
+		if err := p.noteDeparted(ctx, p.record, tree); err != nil {
+			return err
+		}
 	}
 	return p.start(root, func(next *record, noteStat func(*file)) error {
 		next.Findings = map[string]finding{}

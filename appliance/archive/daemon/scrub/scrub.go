@@ -11,6 +11,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	pb "signalbox/appliance/archive/archivepb"
@@ -58,6 +59,9 @@ type Scrubber struct {
 	work    chan struct{} // there may be something to read
 	changes chan struct{} // or to tell
 
+	// departures is raised whenever more files have left their paths.
+	departures atomic.Int64
+
 	mu        sync.Mutex
 	settings  *settings     // nil until control has told them
 	steps     int           // at work
@@ -69,6 +73,7 @@ type Scrubber struct {
 	reads     string                   // the resource of the scrub at work
 	checked   map[string]time.Duration // when, by Clock.Elapsed, each copy was last compared with its reading
 	compared  map[string]comparison    // what the digests of each plain tree were last compared for
+	searched  map[string]comparison    // for which departures each one was last searched
 	left      map[string]bool          // resources that the daemon hashes for somebody who may wait
 }
 
@@ -100,7 +105,7 @@ const (
 func New(o Options) *Scrubber {
 	return &Scrubber{o: o, limit: copyfile.NewBucket(o.Clock, o.ReadRate), work: make(chan struct{}, 1), changes: make(chan struct{}, 1),
 		calmAt: o.Clock.Elapsed(), stop: func() {}, untold: map[string]bool{}, left: map[string]bool{},
-		checked: map[string]time.Duration{}, compared: map[string]comparison{},
+		checked: map[string]time.Duration{}, compared: map[string]comparison{}, searched: map[string]comparison{},
 		delivered: map[string]time.Time{}}
 }
 

@@ -50,26 +50,6 @@ func (w *Worker) dressedFully(r *beneath.Root, name string, st beneath.Stat, sou
 	return w.dressed(st, source) && have.Meets(want), err
 }
 
-// storable leaves out what the root's file system cannot store. Trying that in every refresh would touch the file, and have it read again.
-func storable(ctx context.Context, r *beneath.Root, source *pb.Ownership) (*pb.Ownership, error) {
-	if len(source.GetXattrs()) == 0 {
-		return source, nil
-	}
-	disk, err := r.Probe(ctx)
-	if err != nil {
-		return nil, err
-	}
-	o, set := proto.CloneOf(source), xattr.Of(source)
-	if !disk.KeepsXattrs {
-		set = xattr.Set{}.WithACLsOf(set)
-	}
-	if !disk.KeepsACLs {
-		o.Mode, set = uint32(set.Narrow(fs.FileMode(o.Mode))), set.WithACLsOf(nil)
-	}
-	o.Xattrs = set.Encode()
-	return o, nil
-}
-
 // setAccess gives a name its attributes and its mode, which depend on each other. If the ACL cannot be stored, the name gets a mode
 // that is no more open than the ACL.
 func setAccess(r *beneath.Root, name string, mode fs.FileMode, want xattr.Set) error {

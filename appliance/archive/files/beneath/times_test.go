@@ -26,9 +26,7 @@ func TestWideTimesAreKept(t *testing.T) {
 	setters := map[string]func(time.Time) error{
 		"file": file.SetMtime,
 		"link": func(at time.Time) error { return r.SetTime("link", at) },
-		"dir": func(at time.Time) error {
-			return r.SetDirectory("dir", 0o700, uint32(os.Geteuid()), uint32(os.Getegid()), at)
-		},
+		"dir":  func(at time.Time) error { return r.SetTime("dir", at) },
 	}
 	for _, year := range []int{1960, 2040, 2200} {
 		want := time.Date(year, 6, 1, 8, 0, 0, 123_456_789, time.UTC)

@@ -73,12 +73,6 @@ type Listing struct {
 	Blind bool
 }
 
-// FileOf is an entry of a content tree as a Listing has it. Of what is no file or link, it has only the path.
-func FileOf(e *pb.FileEntry) File {
-	f, _ := readFile(e)
-	return f
-}
-
 // readFile also reports a regular file whose digest is missing.
 func readFile(e *pb.FileEntry) (f File, isBlind bool) {
 	f.Path = Below(e.GetPath())

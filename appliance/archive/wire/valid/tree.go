@@ -65,6 +65,3 @@ func (c *checker) manifestDirectory(m *pb.ManifestDirectory) {
 	required(c, "ownership", m.Ownership, (*checker).ownership)
 	c.fileTime("mtime", m.Mtime)
 }
-
-// MaxMounts is the most mount points that a content tree names.
-const MaxMounts = 200
