@@ -33,6 +33,8 @@ type releasedBackup struct {
 	*backupRig
 	top   string // in the place of the file system's root
 	ahead time.Duration
+	// incomplete is the generation of which some versions had expired.
+	incomplete time.Time
 }
 
 func unpackBackup(t *testing.T, file string) *releasedBackup {
@@ -100,8 +102,11 @@ func (b *releasedBackup) restoresAsBefore(generations, below, directory string, 
 	all := generationsIn(b.t, generations)
 	for _, at := range slices.SortedFunc(maps.Keys(all), time.Time.Compare) {
 		request.AsOf, request.Beside = shape.At(at), true
-		restored := filepath.Join(directory, *b.restoreDirectory(request).Beside)
-		want := filepath.Join(all[at], below)
+		want, state := filepath.Join(all[at], below), "completed"
+		if at.Equal(b.incomplete) {
+			state = "failed"
+		}
+		restored := filepath.Join(directory, *b.turnRestore(b.previewRestore(request).ID, "start", state).Beside)
 		for _, pair := range [][2]string{{want, restored}, {restored, want}} {
 			out, err := exec.Command("rsync", "-aHnci", "--delete", "--modify-window=-1", pair[0]+"/", pair[1]+"/").CombinedOutput()
 			for line := range strings.Lines(string(out)) {
@@ -209,6 +214,7 @@ func TestReleasedFolderBackupKeepsItsEvictionAndHold(t *testing.T) {
 	b.are("at_risk: many files were replaced or removed, and that waits for your approval", "")
 	b.approve(b.onlyFolder().ID)
 	b.are(verified, "")
+	b.incomplete = slices.MinFunc(slices.Collect(maps.Keys(generationsIn(t, b.top+"/restores/fixed"))), time.Time.Compare)
 	b.restoresAsBefore(b.top+"/restores/fixed", "", source.path, shape.NewRestore{Path: dir.RootID(), From: fixedID})
 
 	usb, _ := plug("usb", usbID)

@@ -189,6 +189,11 @@ func (c *call) offer(q *pb.OfferBackup) error {
 	if err := state.Tree.UnmarshalText([]byte(wanted.GetTreeSha256())); err != nil {
 		return err
 	}
+	for _, p := range records[i].Unread { // a migrated snapshot names the versions that had expired
+		if e, err := r.Lookup(c.ctx, state.Tree, p.Path); p.Cause == snapshot.Damaged && e == nil && err == nil && state.Tree == records[i].Tree {
+			state.Unread = append(state.Unread, p)
+		}
+	}
 	return c.serve(q.GetRouteId(), r, statePage{State: state})
 }
 

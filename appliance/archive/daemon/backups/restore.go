@@ -6,6 +6,7 @@ import (
 	"os"
 	"path"
 	"slices"
+	"strings"
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/beneath"
@@ -62,6 +63,13 @@ func (r *restoring) fetch() error {
 	r.options = snapshot.RestoreOptions{Tree: served.State.Tree, Attrs: served.State.Attrs, Delete: r.Delete, AddOnly: r.AddOnly, Ignore: sc.ignores}
 	if r.Path != "" {
 		r.options.Paths = []string{r.Path}
+	}
+	lost := slices.DeleteFunc(served.State.Unread, func(p snapshot.Problem) bool { return r.Path != "" && !strings.HasPrefix(p.Path, r.Path+"/") })
+	r.options.Ignore = func(name string, isDir bool) bool { // so that it does not pass for a file that did not exist then
+		return sc.ignores(name, isDir) || slices.ContainsFunc(lost, func(p snapshot.Problem) bool { return p.Path == name })
+	}
+	if r.Step != pb.RestoreStep_RESTORE_STEP_PREVIEW {
+		r.problems.addByCause(lost)
 	}
 	switch {
 	case r.Beside == "":
