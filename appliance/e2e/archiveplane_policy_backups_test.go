@@ -143,3 +143,20 @@ func TestAFolderIsEvictedOnceBothOfItsBackupsHaveIt(t *testing.T) {
 	r.restore(shape.NewRestore{Path: "Camera/1.jpg"})
 	r.plans("Camera waiting: it was restored, so the source stays for a week", "met", "met")
 }
+
+func TestANewBackupKeepsWhatWasEvictedIntoItsCopy(t *testing.T) {
+	r := newFolderRig(t)
+	r.keeps(func(rule *shape.PolicyRule) { rule.Copies, rule.GiveUp = 1, &shape.PolicyGiveUp{} })
+	r.from.put("Camera/1.jpg", "one")
+	r.Eventually("the eviction", func() bool {
+		r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
+		return len(trash(t, r.from.machine)) == 1
+	})
+	r.changePolicy("keep", func(rule *shape.PolicyRule) { rule.Copies, rule.Refresh, rule.GiveUp = 2, true, nil })
+	r.from.put("Camera/2.jpg", "two")
+	r.Eventually("the backup", func() bool {
+		r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
+		return r.Count(`SELECT count(*) FROM archive_backups WHERE progress ->> '$.newest.files' > 0 AND progress ->> '$.newest.pinned' IS NULL`) > 0
+	})
+	sameListing(t, listing(t, r.to.at("Camera")), map[string]string{"1.jpg": "one", "2.jpg": "two"})
+}

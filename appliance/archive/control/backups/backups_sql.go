@@ -80,9 +80,14 @@ type evictions struct {
 	through int64
 }
 
-// selectEvictions leaves those before a backup's first run to its migration.
+func selectLastJob(tx store.Reader) (no int64, err error) {
+	err = tx.QueryRow(`SELECT coalesce(max(job_no), 0) FROM archive_jobs`).Scan(&no)
+	return no, err
+}
+
+// selectEvictions reads those that a backup's destination has not been told of.
 func selectEvictions(tx store.Reader, b *Backup) (e evictions, err error) {
-	if err := tx.QueryRow(`SELECT coalesce(max(job_no), 0) FROM archive_jobs`).Scan(&e.through); err != nil || b.Taken.At.IsZero() {
+	if e.through, err = selectLastJob(tx); err != nil {
 		return e, err
 	}
 	err = store.Each(tx, func(row *store.Row) error {
@@ -101,6 +106,6 @@ func selectEvictions(tx store.Reader, b *Backup) (e evictions, err error) {
 	}, `SELECT id, title, coalesce(request ->> 'resource_id', ''), undone FROM (
 			SELECT job_no, id, title, request, ended_at, restore = 2 OR committed = 0 AND (`+jobsql.Failed+` OR `+jobsql.Cancelled+`) AS undone
 			FROM archive_jobs WHERE `+jobsql.Evict+` AND source_daemon_no = ?1 AND request ->> 'resource_id' LIKE 'tree:%')
-		WHERE iif(undone, ended_at >= ?3, job_no > ?2) ORDER BY job_no`, b.From.No, b.EvictedThrough, b.Taken.At.Add(-time.Minute))
+		WHERE iif(undone, ended_at >= ?3, job_no > ?2) ORDER BY job_no`, b.From.No, b.EvictedThrough, cmp.Or(b.Taken.At, tx.Now()).Add(-time.Minute))
 	return e, err
 }

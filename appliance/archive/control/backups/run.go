@@ -159,9 +159,12 @@ func (r *run) prepare(ctx context.Context) (source *pb.BackupSource, err error) 
 	if r.Policy.Directories != nil {
 		name = ""
 	}
-	return source, r.update(ctx, r.Backup, func(_ *store.Tx, p *Progress) error {
-		p.Name = &name
-		return nil
+	exists := slices.ContainsFunc(stored, func(s *pb.StoredBackup) bool { return s.GetName() == name })
+	return source, r.update(ctx, r.Backup, func(tx *store.Tx, p *Progress) (err error) {
+		if p.Name = &name; exists { // it has the earlier evictions from its migration; a new one may adopt their files
+			p.EvictedThrough, err = selectLastJob(tx)
+		}
+		return err
 	})
 }
 
