@@ -6,6 +6,7 @@ UPDATE archive_batches SET state = 'cancelled', ended_at = unixepoch() * 1000000
 WHERE state IN ('previewing', 'previewed', 'started') AND wish -> 'restore' IS NOT NULL;
 
 -- The orders to expire old versions.
+DELETE FROM daemon_deliveries WHERE command_no IN (SELECT command_no FROM daemon_commands WHERE kind = 31);
 DELETE FROM daemon_commands WHERE kind = 31;
 
 DROP INDEX archive_preview_files_changed;
