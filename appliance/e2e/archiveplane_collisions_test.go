@@ -120,9 +120,9 @@ func TestCollisionOfTwoPoliciesThatStartTogether(t *testing.T) {
 			})
 			r.needsAttention("is blocked")
 			r.Eventually("the queue to be empty", func() bool {
-				return r.Count(`SELECT count(*) FROM archive_batch_items WHERE state <> 'done'`) == 0
+				return r.Count(`SELECT count(*) FROM archive_batch_items WHERE state IN ('queued', 'running')`) == 0
 			})
-			if got := listing(t, r.to.at("2025")); len(got) != 4 || r.Count(`SELECT count(*) FROM archive_jobs`) != 1 {
+			if got := listing(t, r.to.at("2025")); len(got) != 4 || r.Count(`SELECT count(*) FROM archive_jobs WHERE committed`) != 1 {
 				t.Errorf("both were copied: %v", got)
 			}
 		})

@@ -1,6 +1,7 @@
 package copies
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -111,10 +112,17 @@ type rig struct {
 	rots  int
 }
 
+type noBackups struct{}
+
+func (noBackups) Ends(store.Reader) ([]Backup, error)           { return nil, nil }
+func (noBackups) Judged(context.Context) ([]Backup, error)      { return nil, nil }
+func (noBackups) ScrubAt(*store.Tx, int64) (int, uint64, error) { return 0, 0, nil }
+
 func newRig(t testing.TB) *rig {
 	r, hub := &rig{t: t, db: storetest.Open(t)}, wake.New()
 	commands := command.NewQueue(r.db, registry.New(r.db, registry.Options{Clock: clock.System(), Hub: hub}), command.Options{Clock: clock.System(), Hub: hub})
 	r.Service = New(r.db, Options{Settings: Settings{Age: 90 * day}, Commands: commands, Clock: clock.System(), Hub: hub, Scrubbed: func(*pb.CopyReport) {},
+		Backups: func() Backups { return noBackups{} },
 		Fence:   func(*store.Tx, archive.Link) error { return nil },
 		OnAlert: func(*store.Tx, uuid.UUID, Alert, bool) error { return nil },
 		OnRot:   func(*store.Tx, archive.DaemonRef, *pb.CopyReport) error { r.rots++; return nil }})

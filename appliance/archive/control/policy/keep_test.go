@@ -3,19 +3,9 @@ package policy
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"signalbox/appliance/archive/control/batch"
 )
-
-// otherVersionAt has jobs copy another version of the film to the daemons.
-func (s *scene) otherVersionAt(daemons ...int64) {
-	s.rule.Refresh = true
-	other := s.content("film")
-	for _, no := range daemons {
-		s.commit(s.put(other, no))
-	}
-}
 
 func TestOneTargetDoesNotBlockAnother(t *testing.T) {
 	for _, c := range []struct {
@@ -34,10 +24,6 @@ func TestOneTargetDoesNotBlockAnother(t *testing.T) {
 			s.offline(attic)
 			s.offline(cellar)
 		}, "transfer box>attic"},
-		{"the first is too full to refresh", func(s *scene) {
-			s.otherVersionAt(attic, cellar)
-			s.roots[attic][0].FreeBytes = 1 << 20
-		}, "refresh box>cellar"},
 	} {
 		s := newScene()
 		s.rule.Copies, s.rule.On = 3, at(attic, cellar)
@@ -46,21 +32,6 @@ func TestOneTargetDoesNotBlockAnother(t *testing.T) {
 		if stepText(d) != c.want || !s.planner(s.policies[0]).admits(s.film, itemOf(d)) {
 			t.Errorf("%s: got %q (%s), want %q to be admitted", c.name, stepText(d), d.Why, c.want)
 		}
-	}
-}
-
-func TestARevertedEditIsCopiedAtOnce(t *testing.T) {
-	s := newScene()
-	s.otherVersionAt(attic)
-	for _, key := range []string{s.film.Key, s.contents[1].Key} {
-		s.attempts[key] = []attempt{{key: key, policyNo: 1, itemNo: int64(len(s.attempts)), operation: transfer, sourceNo: box, targetNo: attic,
-			resourceID: "film", state: batch.Done, endedAt: s.now.Add(-time.Minute)}}
-	}
-	s.film.At(box).SeenAt = s.now
-	s.indexFolders(nil)
-	s.followFolders()
-	if d := s.plan(s.policies[0]).Decisions[0]; stepText(d) != "refresh box>attic" {
-		t.Errorf("after the revert: %s, %s", stepText(d), d.Why)
 	}
 }
 
@@ -86,11 +57,10 @@ func upgradeGoesBeside(t *testing.T, oldBytes uint64) {
 	}
 }
 
-// A job from another copy than the source only adds, also under a rule that refreshes.
 func TestAFailedJobThatOnlyAddsIsNotRepeatedAtOnce(t *testing.T) {
 	s := newScene()
 	p := s.policies[0]
-	p.Rule.Refresh, p.Rule.Copies = true, 1
+	p.Rule.Copies = 1
 	s.attempts[s.film.Key] = []attempt{{policyNo: p.No, key: s.film.Key, operation: transfer, sourceNo: cellar, targetNo: attic,
 		state: batch.Failed, addOnly: true, endedAt: s.now}}
 	if d := s.plan(p).Decisions[0]; d.Step != nil || d.Verdict != Unmet {

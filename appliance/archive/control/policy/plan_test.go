@@ -249,16 +249,8 @@ func TestPlan(t *testing.T) {
 		{"no route", func(s *scene) { s.routes = nil }, Unmet, "-", "no route leads from box to attic"},
 		{"no room", func(s *scene) { s.rule.Copies, s.film.Bytes = 1, 8<<30 }, Unmet, "-", "no space for 8.0 GiB"},
 		{"which root", func(s *scene) { s.rule.Copies, s.roots[attic] = 1, []*pb.StorageEntry{{RootId: "a"}, {RootId: "b"}} }, Unmet, "-", "as attic:a"},
-		{"a stranger in its place", func(s *scene) { s.rule.Copies, s.rule.Refresh = 1, true; s.put(s.content("film"), attic) }, Unmet, "-", "other content exists"},
+		{"a stranger in its place", func(s *scene) { s.rule.Copies = 1; s.put(s.content("film"), attic) }, Unmet, "-", "other content exists"},
 		{"an older version is added to", func(s *scene) { s.commit(s.put(s.content("film"), attic)) }, Due, "transfer box>attic", ""},
-		{"a refresh comes before a new copy", func(s *scene) { s.rule.On, s.rule.Refresh = nil, true; s.commit(s.put(s.content("film"), shed)) },
-			Due, "refresh box>shed", ""},
-		{"or refreshed", func(s *scene) { s.rule.Refresh = true; s.commit(s.put(s.content("film"), attic)) }, Due, "refresh box>attic", ""},
-		{"also one with evicted files, which the job leaves alone", func(s *scene) {
-			old := s.content("film")
-			s.commit(s.put(old, attic))
-			s.rule.Copies, s.rule.Refresh, s.givenUp[old.Key] = 1, true, []givenUp{{policyNo: 1, daemonNo: box, name: "film", at: s.now}}
-		}, Due, "refresh box>attic", ""},
 		{"but not one that is copied back", func(s *scene) {
 			s.commit(s.put(s.content("film"), attic))
 			s.rule.Copies = 1
