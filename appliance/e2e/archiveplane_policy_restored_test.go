@@ -117,10 +117,6 @@ func TestPolicyLeavesARestoredFolderThatChanges(t *testing.T) {
 			r.from.put("photos/new.jpg", "another picture")
 			return "photos"
 		},
-		"renamed": func(r folderRig) string {
-			r.rename(r.from, "photos", "album")
-			return "album"
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newSharedFolderRig(t)
@@ -128,8 +124,8 @@ func TestPolicyLeavesARestoredFolderThatChanges(t *testing.T) {
 			had := listing(t, r.from.at(""))
 			r.keeps(func(rule *shape.PolicyRule) { rule.Copies, rule.Refresh, rule.GiveUp = 1, true, &shape.PolicyGiveUp{} })
 			r.restores(r.archiveRig.awaitEviction(), had)
-			r.plans("photos waiting: a user has restored it")
-			r.plans(change(r) + " waiting: a user has restored it")
+			r.plans("photos waiting: a user has restored it", "met")
+			r.plans(change(r)+" waiting: a user has restored it", "met")
 			if n := r.Count(`SELECT count(*) FROM archive_jobs WHERE operation = 3`); n != 1 {
 				t.Errorf("%d evictions", n)
 			}

@@ -30,7 +30,7 @@ func TestAPolicyThatCanCopyNothingNeedsAttention(t *testing.T) {
 	})
 	r.needsAttention("daemon to has no content root nowhere")
 	r.keeps(refreshing)
-	r.plans("photos met")
+	r.plans("met: copied")
 	if _, status := r.Admin("GET", "/status", nil); strings.Contains(string(status), "policy_") {
 		t.Errorf("%s", status)
 	}

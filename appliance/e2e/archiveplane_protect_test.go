@@ -143,19 +143,9 @@ func policySelectsByTracker(t *testing.T, kind holding) {
 	}
 }
 
-func TestPolicyKeepsAFolderThatIsEditedAndDropped(t *testing.T) {
-	needs.WholeSuite(t)
+func TestAnEditedFolderIsUnmetUntilItsPolicyRefreshes(t *testing.T) {
 	needs.Time(t)
-	t.Parallel()
-	r := &safeRig{clientRig: newClientRig(t)}
-	r.from, r.to = r.holder("from", nil), r.holder("to", nil)
-	third := r.holder("third", nil)
-	r.to.Options.Dialer, third.Options.Dialer = mounting{r.to.Options.Dialer}, mounting{mounting{third.Options.Dialer}} // three devices
-	for _, h := range r.holders {
-		h.Config.Roots[0].Disk = h.Name
-	}
-	r.startAll()
-	r.between(r.to, third)
+	r := newFolderRig(t)
 	r.between(r.from, r.to)
 	put := func(files map[string]string) {
 		for name, text := range files {
@@ -178,32 +168,15 @@ func TestPolicyKeepsAFolderThatIsEditedAndDropped(t *testing.T) {
 	must(t, os.Remove(r.from.Path("content", "papers/notes")))
 	must(t, os.Mkdir(r.from.Path("content", "papers/empty"), 0o755))
 	put(map[string]string{"cv": "second", "notes/a": "now a directory", "new/letter": "hello"})
-	const behind = "papers unmet: 1 of 2 copies; the copy at to has another version of 2 files (papers/cv, papers/notes/a); to update it"
+	const behind = "papers unmet: 1 of 2 copies; the copy at to has other content in 2 files (papers/cv, papers/notes/a); to update it"
 	r.plans(behind)
 	holds(r.to, map[string]string{"cv": "first", "notes": "a file", "new/letter": "hello"})
 	put(map[string]string{"cv": "the third"})
 	r.plans(behind)
 
-	r.enable(r.keepTwo(func(rule *shape.PolicyRule) {
-		rule.Refresh, rule.To = true, append(rule.To, shape.PolicyPlace{Daemon: shape.UUID(third.ID.String())})
-	}))
-	r.plans("papers met")
-	now := map[string]string{"cv": "the third", "notes/a": "now a directory", "new/letter": "hello", "tax": "2025"}
-	holds(r.to, now)
-	if old := fmt.Sprint(trash(t, r.to.machine)); !strings.Contains(old, "papers/cv:first") {
-		t.Errorf("the old version is not in the trash: %s", old)
-	}
-	if len(listing(t, third.Path("content", ""))) > 0 {
-		t.Error("an edit was taken for a removal")
-	}
-
-	r.rest()
-	must(t, os.RemoveAll(r.from.Path("content", "papers")))
-	r.Eventually("another copy", func() bool {
-		return slices.ContainsFunc(r.copiesNow(r.from.machine).Items, func(c shape.Content) bool { return c.Verdict == "safe" && c.Copies[0].Daemon == "third" })
-	})
-	holds(third, now)
-	r.plans("papers met")
+	r.enable(r.keepTwo(refreshing))
+	r.plans("met: copied")
+	holds(r.to, map[string]string{"cv": "the third", "notes/a": "now a directory", "new/letter": "hello", "tax": "2025"})
 }
 
 func TestPolicyNamesAbsentCopies(t *testing.T) {

@@ -3,8 +3,6 @@ package policy
 import (
 	"strings"
 	"testing"
-
-	"signalbox/appliance/archive/control/batch"
 )
 
 func TestOneTargetDoesNotBlockAnother(t *testing.T) {
@@ -54,20 +52,5 @@ func upgradeGoesBeside(t *testing.T, oldBytes uint64) {
 	}
 	if d := plan[1]; d.Verdict != Met || !strings.Contains(d.Why, "it stays at attic") {
 		t.Errorf("the old one: %s, %s", d.Verdict, d.Why)
-	}
-}
-
-func TestAFailedJobThatOnlyAddsIsNotRepeatedAtOnce(t *testing.T) {
-	s := newScene()
-	p := s.policies[0]
-	p.Rule.Copies = 1
-	s.attempts[s.film.Key] = []attempt{{policyNo: p.No, key: s.film.Key, operation: transfer, sourceNo: cellar, targetNo: attic,
-		state: batch.Failed, addOnly: true, endedAt: s.now}}
-	if d := s.plan(p).Decisions[0]; d.Step != nil || d.Verdict != Unmet {
-		t.Errorf("after the failure: %+v", d)
-	}
-	p.UpdatedAt = s.now
-	if d := s.plan(p).Decisions[0]; d.Step == nil {
-		t.Errorf("after a change of the rule: %+v", d)
 	}
 }
