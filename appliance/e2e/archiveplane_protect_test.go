@@ -146,7 +146,6 @@ func policySelectsByTracker(t *testing.T, kind holding) {
 func TestAnEditedFolderIsUnmetUntilItsPolicyRefreshes(t *testing.T) {
 	needs.Time(t)
 	r := newFolderRig(t)
-	r.between(r.from, r.to)
 	put := func(files map[string]string) {
 		for name, text := range files {
 			r.from.Put("content", "papers/"+name, []byte(text))
@@ -162,7 +161,7 @@ func TestAnEditedFolderIsUnmetUntilItsPolicyRefreshes(t *testing.T) {
 		}
 	}
 	put(map[string]string{"cv": "first", "notes": "a file", "tax": "2025"})
-	r.enable(r.keepTwo(func(*shape.PolicyRule) {}))
+	r.keeps(addingOnly)
 	r.plans("papers met")
 
 	must(t, os.Remove(r.from.Path("content", "papers/notes")))
@@ -174,7 +173,7 @@ func TestAnEditedFolderIsUnmetUntilItsPolicyRefreshes(t *testing.T) {
 	put(map[string]string{"cv": "the third"})
 	r.plans(behind)
 
-	r.enable(r.keepTwo(refreshing))
+	r.keeps(refreshing)
 	r.plans("met: copied")
 	holds(r.to, map[string]string{"cv": "the third", "notes/a": "now a directory", "new/letter": "hello", "tax": "2025"})
 }

@@ -46,6 +46,17 @@ const (
 	withoutOfflineTold = `DROP INDEX agents_untold; ALTER TABLE agents DROP COLUMN offline_told`
 )
 
+// Backups have taken over from refreshes.
+const (
+	withoutRefreshes = `DELETE FROM archive_batch_items WHERE content LIKE 'tree:%' AND operation = 1; DELETE FROM archive_policy_content;
+		UPDATE archive_policies SET unmet = 0, unmet_why = '', unmet_since = NULL WHERE rule ->> 'refresh'`
+	withoutPendingFiles = `DROP TABLE pending_copy_files`
+	withoutTheirFacts   = `DROP INDEX IF EXISTS archive_preview_files_changed; DROP INDEX IF EXISTS archive_preview_files_garbled;
+		ALTER TABLE archive_preview_files DROP COLUMN old_bytes; ALTER TABLE archive_preview_files DROP COLUMN sha256;
+		ALTER TABLE archive_mirrors DROP COLUMN disks; DROP TABLE archive_replaced; DELETE FROM archive_comparisons WHERE job_no = 0;
+		UPDATE archive_policies SET troubles = '{}'`
+)
+
 // intendedChanges says, for each fixture and in its own schema, which values migrations change on purpose.
 var intendedChanges = map[string][]string{
 	releasedServer: {
@@ -58,14 +69,17 @@ var intendedChanges = map[string][]string{
 		`UPDATE archive_batches SET started_by = created_by WHERE operation = 'policy'`,
 		withoutToldAt, withoutOfflineTold,
 	},
-	"schema-56/server.db.gz": {movedToTaskRetries, withoutToldAt, withoutOfflineTold, roomsClosed},
+	"schema-56/server.db.gz":         {movedToTaskRetries, withoutToldAt, withoutOfflineTold, roomsClosed, withoutRefreshes},
+	"schema-79/daemon-source.db.gz":  {withoutPendingFiles},
+	"schema-79/daemon-target.db.gz":  {withoutPendingFiles},
+	"schema-120/daemon-source.db.gz": {withoutPendingFiles},
+	"schema-120/daemon-target.db.gz": {withoutPendingFiles},
 	"schema-79/server.db.gz": {
 		movedToTaskRetries,
 		// TestAnUpgradeKeepsWhatWasReported checks that these rows arrive in the ledger.
 		`DROP TABLE notification_conditions; DROP TABLE notification_deferrals; DROP TABLE archive_policy_reported`,
 		withoutToldAt, withoutOfflineTold, roomsClosed, bridgedClosed, withoutUnreviewed,
-		// Ignore patterns select other files now, so these comparisons are made again.
-		`UPDATE archive_comparisons SET copy_state = '' WHERE policy_no <> 0 AND job_no = 0 AND difference -> 'ignored' IS NOT NULL`,
+		withoutRefreshes, withoutTheirFacts,
 	},
 	"schema-120/server.db.gz": {
 		// These only marked what 0.5.0 had yet to take over from earlier releases.
@@ -73,7 +87,14 @@ var intendedChanges = map[string][]string{
 		`UPDATE archive_policies SET rule = json_remove(rule, '$.git_patterns')`,
 		// No update disables a policy any more.
 		`ALTER TABLE archive_policies DROP COLUMN interrupted_at`,
-		roomsClosed, bridgedClosed, withoutUnreviewed,
+		roomsClosed, bridgedClosed, withoutUnreviewed, withoutRefreshes, withoutTheirFacts,
+		`ALTER TABLE archive_preview_files DROP COLUMN verdict; DROP INDEX archive_copies_corrupt_versions;
+			ALTER TABLE archive_copies DROP COLUMN versions_corrupt_since; ALTER TABLE archive_copies DROP COLUMN source_attributes;
+			DROP TABLE archive_policy_shortfalls; DROP TABLE archive_policy_content;
+			DELETE FROM notification_cases WHERE condition = 'policy_unmet'; DELETE FROM meta WHERE key GLOB 'archive_deleted:*'`,
+		// The daemons of `folders add` are no longer listed.
+		`DELETE FROM content_trees WHERE daemon_no > 2; DELETE FROM daemon_resources WHERE daemon_no > 2;
+			DELETE FROM daemon_views WHERE daemon_no > 2 AND scope IN (1, 2); DELETE FROM archive_copies WHERE daemon_no > 2`,
 	},
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -87,7 +88,10 @@ func (s *Service) Restoration(ctx context.Context, ref string, to uuid.UUID) (r 
 func (w *world) restoresOf(p *Policy, target *batch.Machine) (list []backups.Request) {
 	byPath := map[string]backups.Request{}
 	for _, b := range w.backupsOf(p) {
-		q := backups.Request{Path: b.Source(), To: target.ID, AddOnly: true, AsOf: b.Pinned.At}
+		q := backups.Request{Path: b.Source(), To: target.ID, AddOnly: true}
+		if b.Newest.Pinned != 0 { // rounded up, since the API has no nanoseconds
+			q.AsOf = b.Pinned.At.Add(time.Millisecond - 1).Truncate(time.Millisecond)
+		}
 		if b.From.No == 0 && p.Rule.Backup == nil { // its name is no longer known
 			q.Path = b.SourceRoot
 		}
