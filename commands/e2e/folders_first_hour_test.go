@@ -5,6 +5,7 @@ package e2e
 import (
 	"database/sql"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/archive"
+	"signalbox/commands/cli"
 )
 
 // TestAFileIsRestoredAfterItsBadVersionWasBackedUp also types paths as a newcomer does.
@@ -42,12 +44,12 @@ func TestAFileIsRestoredAfterItsBadVersionWasBackedUp(t *testing.T) {
 		}
 	}
 	arrives := func(text string) {
-		testkit.Eventually(t, "the copy", func() bool {
-			list := run("signalbox folders list --rescan", "Documents")
-			got, _ := os.ReadFile(usb + "/" + archive.ThisMachine() + "/" + files[0])
-			other, _ := os.ReadFile(usb + "/" + archive.ThisMachine() + "/" + files[1])
-			return string(got) == text && string(other) == text && strings.Contains(list, "safe as of")
-		})
+		run("signalbox folders run Documents", "safe as of")
+		for _, name := range files {
+			if got, _ := os.ReadFile(usb + "/" + archive.ThisMachine() + "/" + name); string(got) != text {
+				t.Fatalf("the copy of %s has %q", name, got)
+			}
+		}
 	}
 	testkit.NoError(t, os.MkdirAll(home+"/Documents/letters", 0o755))
 	write("good", 2*time.Hour)
@@ -73,10 +75,40 @@ func TestAFileIsRestoredAfterItsBadVersionWasBackedUp(t *testing.T) {
 		}
 	}
 
+	run("signalbox folders run", "safe as of")
 	run("signalbox policies update ./Documents --keep-free 1000TiB --enable --yes", "is enabled")
 	run("signalbox policies show ./Pictures", "no backup of")
+	write("too much", 0)
+	run("signalbox folders run", "1 backup is not safe")
 	run(add, "--keep-free 64MiB")
 	run(add, "is set up, but at risk")
+}
+
+func TestFoldersRunSucceedsOnlyForASafeBackup(t *testing.T) {
+	needs.Time(t)
+	t.Parallel()
+	server := newProcess(t, buildBinary(t))
+	server.start()
+	m := machines{t, server}
+	home, usb := m.add()+"/"+strings.Repeat("a-long-name", 12), onAnotherDevice(t, server.dir)
+	t.Cleanup(func() { m.stopDaemons(home) })
+	testkit.NoError(t, os.MkdirAll(home+"/data", 0o755), os.Symlink("data", home+"/link"), os.WriteFile(home+"/data/cv.txt", []byte("cv"), 0o644))
+	exits := func(want int, line string) {
+		t.Helper()
+		cmd := m.on(home, "signalbox folders "+line+" --machine desk --data-dir "+server.dir)
+		if out, _ := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != want {
+			t.Fatalf("%s: exit code %d, want %d\n%s", line, cmd.ProcessState.ExitCode(), want, out)
+		}
+	}
+	exits(cli.ExitNotFound, "run")
+	exits(0, "add "+home+"/link --separate-disks --to "+usb)
+	exits(0, "run "+home+"/link")
+	if copies, _ := filepath.Glob(usb + "/desk/*/cv.txt"); len(copies) != 1 {
+		t.Errorf("a source that is a link has the copies %q", copies)
+	}
+	exits(cli.ExitNotFound, "run "+home)
+	m.stopDaemons(home)
+	exits(cli.ExitFailed, "run")
 }
 
 // TestAPlainServeNamesTheFlagsThatANASNeeds stores the NAS's address, because a test opens no port to the network.

@@ -18,7 +18,7 @@ func TestAVersionIsListedAndRestored(t *testing.T) {
 		"rule.copies", "1", "rule.refresh", "true", "rule.refresh_limit_percent", "100", "rule.keep_versions_seconds", "90d",
 		"rule.ignore", "*.tmp\r\n<b>").shows("keep old versions for 90 days", "Ignores *.tmp", "<b>")
 	r.post(policy.path+"/enable", "revision", "1")
-	r.until("/jobs", "to attic completed")
+	r.until(policy.path, "Done 1")
 
 	const photo = "holiday/beach/1.jpg"
 	original, err := os.ReadFile(r.nas.Path(appliancetest.ContentRoot, photo))
@@ -30,26 +30,24 @@ func TestAVersionIsListedAndRestored(t *testing.T) {
 		r.post(policy.path + "/dry-run")
 		return strings.Contains(r.get("/versions?path=holiday").text(), "1 old version")
 	})
-	r.until("/jobs", "Refresh attic from nas completed")
-	r.s.Eventually("the refreshed copy to be listed", func() bool {
-		return r.s.Count(`SELECT count(*) FROM daemon_resources a JOIN daemon_resources b USING (tree)
-			WHERE a.daemon_no < b.daemon_no AND NOT a.absent AND NOT b.absent AND instr(a.summary, CAST('holiday' AS BLOB))`) > 0
-	})
-	r.get("/versions?path=nothing").shows("is in no known folder")
+	r.get("/versions?path=nothing").shows("known backup has")
 	ask := r.get("/versions?path=holiday").shows(photo, "Replaced").leads("Restore…")
-	r.post(r.get(policy.path).leads("Restore…"), "beside", "true").is(http.StatusOK)
 	r.get(ask).shows("The preview changes no file")
 	r.post("/versions/restore", "path", photo, "as_of", "last week").is(http.StatusUnprocessableEntity)
 	preview := r.post(ask).is(http.StatusOK)
-	r.until(preview.path, "1 changed")
-	r.post(r.get(preview.path).shows("holiday as of").leads("Restore…"))
-	r.s.Eventually("the restored file", func() bool {
-		got, _ := os.ReadFile(r.nas.Path(appliancetest.ContentRoot, photo))
-		return string(got) == string(original)
-	})
-	r.until("/jobs", "Restore to nas from attic completed").lacks("Refresh nas")
-
-	whole := r.post("/versions/restore", "path", r.nas.Path(appliancetest.ContentRoot, ""), "as_of", "today", "beside", "true").is(http.StatusOK)
-	r.until(whole.path, "Restore…")
-	r.get(r.get(whole.path).leads("Restore…")).shows("moves to the trash")
+	has := func(want string) {
+		t.Helper()
+		if got, _ := os.ReadFile(r.nas.Path(appliancetest.ContentRoot, photo)); string(got) != want {
+			t.Errorf("the file has %d bytes, want %d", len(got), len(want))
+		}
+	}
+	r.until(preview.path, "0 added, 1 replaced").shows(photo, "Nothing has changed yet")
+	has("a mistake")
+	r.post(preview.path + "/start")
+	undo := r.until(preview.path, "The restore is completed").leads("Undo…")
+	has(string(original))
+	r.get(undo).shows("This changes the files")
+	r.post(undo)
+	r.until(preview.path, "The restore is undone")
+	has("a mistake")
 }
