@@ -42,7 +42,6 @@ var mayMatchText = map[string]string{
 	`"did not store the original arguments"`:    "an error of z4j's agent",
 	`"cannot be read"`:                          "a code in the trees of released daemons",
 	`"a directory that cannot be read"`:         "likewise",
-	`"a named pipe (fifo)"`:                     "likewise",
 	`"Caught exception in"`:                     "a log line of qBittorrent",
 	`"SQLite format 3\x00"`:                     "a file header",
 	`"archive-control route probe\n"`:           "a file header",

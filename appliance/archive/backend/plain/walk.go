@@ -15,7 +15,6 @@ import (
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/files/beneath"
-	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/archive/files/verify"
 )
@@ -192,11 +191,11 @@ func (w walker) resolve(link, text string) extras {
 func specialKind(s beneath.Stat) string {
 	switch s.UnixMode & syscall.S_IFMT {
 	case syscall.S_IFSOCK:
-		return folder.NoteSocket
+		return "a socket"
 	case syscall.S_IFIFO:
-		return folder.NotePipe
+		return "a named pipe (fifo)"
 	}
-	return folder.NoteDevice
+	return "a device"
 }
 
 // readDirectories enters the directories above those files of a torrent that are there.

@@ -51,13 +51,6 @@ const (
 	NoteUnreadableDirectory = "a directory that cannot be read"
 )
 
-// These begin the note of a special file, and cannot change either.
-const (
-	NoteSocket = "a socket"
-	NotePipe   = "a named pipe (fifo)"
-	NoteDevice = "a device"
-)
-
 // Skip is an entry that its daemon cannot copy.
 type Skip struct {
 	Path, Why string
