@@ -61,7 +61,7 @@ func TestAFileIsRestoredAfterItsBadVersionWasBackedUp(t *testing.T) {
 	write("spoilt", time.Hour)
 	arrives("spoilt")
 
-	run("signalbox versions restore Documents --yes", "repeat this command with --as-of")
+	run("signalbox versions restore Documents --yes", "for the previous version, run")
 	run("signalbox versions restore Documents/letters --yes --watch", "for the previous version, run")
 	for _, name := range files {
 		run("signalbox versions list "+name, "1 old version")

@@ -189,7 +189,7 @@ func TestDeletedFilesAreListedAndFoundByARelativePath(t *testing.T) {
 	r.says("cd Photos/2024; signalbox versions list b.jpg", "1 old version")
 	r.says("signalbox versions restore Photos/2024/b.jpg --yes --watch")
 	r.has("Photos/2024/b.jpg", "Photos/2024/b.jpg")
-	if said := r.says("signalbox versions restore Photos/2024/a.jpg", "nothing to restore"); strings.Contains(said, "--yes") {
+	if said := r.says("signalbox versions restore Photos/2024/a.jpg", "no file to restore"); strings.Contains(said, "--yes") {
 		t.Error(said)
 	}
 }

@@ -145,39 +145,45 @@ func (s *Service) homeOf(c *catalog, h held, named uuid.UUID) (*batch.Machine, e
 			"or name another daemon to restore to", d, human.ShellWord(d.String())).At("to")
 	case home == nil:
 		return nil, fault.New(fault.Conflict, "the daemon that had %s is not known; name the one to restore to", h.fullPath("")).At("to")
-	case home.Away.Disk && isDirectory && named == uuid.Nil:
-		return nil, fault.New(fault.Conflict, "%s is gone or was replaced; if its disk is not mounted, mount it; %s", d, d.IfDeleted())
-	case !s.isReady(home):
-		return nil, errAway(home)
+	case s.lineTo(home) == nil:
+		return nil, errNotConnected(home)
 	}
 	return home, nil
 }
 
-// rootFor is the named one, or else that with the source's ID or path, or else the only one.
+// rootFor is the named one, or else that with the source's ID or path, or else the only one. The daemon is asked, because a user restores
+// just after deleting the directory or creating it again.
 func (s *Service) rootFor(ctx context.Context, to *batch.Machine, h held, named string) (string, error) {
+	s.lookForDisk(ctx, to)
 	if err := s.askForStorage(ctx, to, nil); err != nil {
 		return "", err
 	}
-	var ids []string
-	byPath := ""
-	err := s.o.Store.View(ctx, func(tx store.Reader) error {
+	roots, byPath := map[string]*pb.StorageEntry{}, ""
+	if err := s.o.Store.View(ctx, func(tx store.Reader) error {
 		list, err := inventory.SelectStorage(tx, to.No)
 		for _, e := range list {
 			if e.Entry.GetRootKind() == pb.RootKind_ROOT_KIND_CONTENT {
-				if ids = append(ids, e.Entry.GetRootId()); e.Entry.GetPath() == h.source.GetDirectory() {
+				if roots[e.Entry.GetRootId()] = e.Entry; e.Entry.GetPath() == h.source.GetDirectory() {
 					byPath = e.Entry.GetRootId()
 				}
 			}
 		}
 		return err
-	})
-	switch wanted := cmp.Or(named, h.source.GetRootId(), h.root); {
-	case err != nil || slices.Contains(ids, wanted):
-		return wanted, err
-	case named == "" && byPath != "":
-		return byPath, nil
-	case named == "" && len(ids) == 1:
-		return ids[0], nil
+	}); err != nil {
+		return "", err
 	}
-	return "", fault.Field("root", "must name one of the content roots of %s: %s", to.Name, strings.Join(ids, ", "))
+	id, ids := cmp.Or(named, h.source.GetRootId(), h.root), slices.Sorted(maps.Keys(roots))
+	switch {
+	case roots[id] != nil:
+	case named == "" && byPath != "":
+		id = byPath
+	case named == "" && len(ids) == 1:
+		id = ids[0]
+	default:
+		return "", fault.Field("root", "must name one of the content roots of %s: %s", to.Name, strings.Join(ids, ", "))
+	}
+	if d, isDirectory := archive.BackedUpDirectory(to.Name, id, roots[id].GetPath()); isDirectory && roots[id].GetError() != nil {
+		return "", fault.New(fault.Conflict, "%s is missing or was replaced; if its disk is not mounted, mount it; %s", d, d.IfDeleted())
+	}
+	return id, nil
 }
