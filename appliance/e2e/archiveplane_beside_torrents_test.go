@@ -66,6 +66,8 @@ func TestPoliciesDoNotEvictFilesBesideATorrent(t *testing.T) {
 
 func TestEvictingTheFilesBesideATorrentLeavesIt(t *testing.T) {
 	r := besideTorrentRig(t)
+	r.keeps(func(rule *shape.PolicyRule) { rule.Select.Exclude = []string{"pack"} }) // a job beside it would fail this one's first try
+	r.plans("linux met")
 	r.keeps(addingOnly)
 	r.shows("linux safe", "pack safe")
 	r.Do("POST", keepPolicy+"/disable", nil, 200, nil)

@@ -164,14 +164,11 @@ func (r folderRig) migrate(names ...string) {
 	}
 }
 
-// asReleased restarts the server with the histories as 0.4.0 kept them: one for each source daemon.
+// asReleased restarts the server as after an upgrade from 0.4.0, which did not check evicted files.
 func (r folderRig) asReleased(more string) {
 	r.restartWith(func() {
-		onDatabase(r.t, r.DatabasePath(), `UPDATE OR REPLACE archive_mirrors SET source_dir = ''; DELETE FROM archive_mixed_copies;
-			INSERT INTO meta VALUES ('watch_past_evictions', x'');`+more)
-		onDatabase(r.t, r.DatabasePath(), `ALTER TABLE archive_mirrors ADD COLUMN disks TEXT NOT NULL DEFAULT ''`)
-		r.migrate("0122_source_paths.sql", "0123_evictions_by_hand.sql", "0126_first_evicted_checks.sql")
-		onDatabase(r.t, r.DatabasePath(), `ALTER TABLE archive_mirrors DROP COLUMN disks`)
+		onDatabase(r.t, r.DatabasePath(), `INSERT INTO meta VALUES ('watch_past_evictions', x'');`+more)
+		r.migrate("0123_evictions_by_hand.sql", "0126_first_evicted_checks.sql")
 	})
 	r.online(r.from.machine)
 	r.online(r.to.machine)
