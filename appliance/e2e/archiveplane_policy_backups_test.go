@@ -137,7 +137,10 @@ func TestAFolderIsEvictedOnceBothOfItsBackupsHaveIt(t *testing.T) {
 		sameListing(t, listing(t, h.at("Camera")), map[string]string{"1.jpg": "one", "2.jpg": "two"})
 	}
 	r.later(8 * 24 * time.Hour)
-	r.Eventually("the purges", func() bool { return len(trash(t, r.from.machine)) == 0 })
+	r.Eventually("the purges", func() bool {
+		r.clock.By(time.Minute) // one that could not yet count a copy is tried again after a pause
+		return len(trash(t, r.from.machine)) == 0
+	})
 	r.awaitMet(keepPolicy, 2)
 
 	r.restore(shape.NewRestore{Path: "Camera/1.jpg"})
