@@ -110,7 +110,7 @@ var archiveRoutes = []route{
 	{request: "POST /archive/policies/{policy}/restore", body: `{}`, refused: 409},
 	{request: "GET /archive/versions?path=nothing", query: "path daemon cursor limit", refused: 404},
 	{request: "POST /archive/restores", body: `{"path":"nothing"}`, refused: 404},
-	{request: "GET /archive/restores/00000000", refused: 404},
+	{request: "GET /archive/restores/{source}", query: "wait", refused: 404},
 	{request: "POST /archive/policies/{policy}/forget", body: `{}`},
 	{request: "POST /archive/folders", body: `{"from":{"machine":"desk","path":"/docs"},"to":{"machine":"nas","path":"/backup"}}`, fields: "separate_disks"},
 	{request: "POST /archive/folders/check", body: `{}`},

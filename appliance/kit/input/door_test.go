@@ -38,7 +38,7 @@ var ownReaders = map[string][]string{
 		"transport/chat/matrix:exchange", "commands/admin:refuseOwnFile"},
 	"reads what Signalbox or the kernel wrote": {"appliance/archive/snapshot/stamp:Load", "appliance/archive/files/beneath:NewWatch",
 		"store", "appliance/archive:IsRestoredDir", "appliance/archive/backend/plain", "appliance/daemonhost:readKnown",
-		"appliance/daemonhost:readMeasurements", "appliance/archive/files/versions:LastLogged",
+		"appliance/daemonhost:readMeasurements", "appliance/archive/control/backups:explain",
 		"appliance/ops/recovery/litestream:ReadState", "appliance/ops/backup:Restores", "appliance/ops/recovery/rebuild:newRestore",
 		"appliance/server:readStamp", "commands/cli:ReadAddress", "commands/cli:Prose", "commands/admin:take", "appliance/ops/backup:List", "transport/console:phrases",
 		"appliance/agent/task/eventblock:expand", "appliance/ops/backup:Find", "appliance/ops/backup:ReadChecksums",

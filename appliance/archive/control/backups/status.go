@@ -358,7 +358,7 @@ func (j *judge) safe() Finding {
 		f.Reason = "it has nothing to copy"
 	}
 	if p := j.Problems[notShown]; p.Count > 0 {
-		f.Reason += fmt.Sprintf("; the plain copy cannot show %s, which `signalbox versions restore` brings back", p)
+		f.Reason += fmt.Sprintf("; the plain copy cannot show %s, which `signalbox versions restore PATH` brings back", p)
 	}
 	for _, other := range j.findings {
 		f.Reason, f.Next = f.Reason+"; "+other.Reason, cmp.Or(f.Next, other.Next)

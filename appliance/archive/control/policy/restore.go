@@ -178,7 +178,7 @@ func (pl *planner) unknowns(target *batch.Machine) (list []string) {
 		case len(pl.backupsOf(pl.p)) > 0:
 		case strays.Count > 0:
 			list = append(list, fmt.Sprintf("%s has %s that %s lacks and the policy has no record of (%s); `signalbox versions restore PATH` brings "+
-				"back what was backed up, and `signalbox batches transfer SOURCE` the rest", m.Name,
+				"back what was backed up, and `signalbox batches transfer SOURCE TARGET` the rest", m.Name,
 				human.Plural(strays.Count, "file or folder", "files or folders"), target.Name, strays.Names("")))
 		case pl.unhashed[m.No].Count() > 0:
 			list = append(list, fmt.Sprintf("daemon %s is still hashing %s; try again later", m.Name, human.Count(pl.unhashed[m.No].Count(), "folder")))
