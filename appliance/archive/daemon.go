@@ -34,8 +34,6 @@ type (
 	QueryKey int64
 	// RouteKey is the number of a route whose state changed.
 	RouteKey int64
-	// TimersKey is woken when a job got an earlier time to act at.
-	TimersKey struct{}
 	// DaemonsKey is woken when a daemon came, went or was forgotten.
 	DaemonsKey struct{}
 	// JobsKey is woken when any job changed.

@@ -97,14 +97,6 @@ func (v survey) archiveFacts(ctx context.Context) (*archiveFacts, error) {
 
 func (d *daemonFacts) serves(dir archive.Directory) { d.directory, d.Name = dir, dir.String() }
 
-// argument is the name that commands take.
-func (d *daemonFacts) argument() string {
-	if d.directory.Machine != "" {
-		return d.directory.DaemonName()
-	}
-	return d.Name
-}
-
 // machine names where a daemon runs, as far as that is known.
 func (d *daemonFacts) machine() string { return cmp.Or(d.directory.Machine, d.Name) }
 

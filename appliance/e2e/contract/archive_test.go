@@ -111,6 +111,8 @@ var archiveRoutes = []route{
 	{request: "GET /archive/versions?path=nothing", query: "path daemon cursor limit", refused: 404},
 	{request: "POST /archive/restores", body: `{"path":"nothing"}`, refused: 404},
 	{request: "GET /archive/restores/{source}", query: "wait", refused: 404},
+	{request: "POST /archive/restores/{source}/start", body: `{}`, refused: 404},
+	{request: "POST /archive/restores/{source}/undo", body: `{}`, refused: 404},
 	{request: "POST /archive/policies/{policy}/forget", body: `{}`},
 	{request: "POST /archive/folders", body: `{"from":{"machine":"desk","path":"/docs"},"to":{"machine":"nas","path":"/backup"}}`, fields: "separate_disks"},
 	{request: "POST /archive/folders/check", body: `{}`},

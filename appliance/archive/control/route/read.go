@@ -20,9 +20,6 @@ type View struct {
 	TargetSide *Side
 }
 
-// ReadyState is the state of the route as a word of the protocol.
-func (v View) ReadyState() string { return stateName(v.Verdict.State) }
-
 func view(tx store.Reader, row Route) (View, error) {
 	f, err := facts(tx, &row)
 	return View{Route: row, Verdict: Judge(f), SourceSide: f.Source.Side, TargetSide: f.Target.Side}, err
