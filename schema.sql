@@ -1868,6 +1868,7 @@ CREATE TABLE archive_snapshots (
   taken_at  INTEGER NOT NULL, -- by the destination's clock
   files     INTEGER NOT NULL,
   bytes     INTEGER NOT NULL,
+  lost      INTEGER NOT NULL, -- the files of the snapshot before that it has replaced or removed
   pinned    INTEGER NOT NULL, -- the number of the snapshot at which the plain copy stays; 0: it shows this one
   PRIMARY KEY (backup_no, number)
 ) STRICT, WITHOUT ROWID;

@@ -139,7 +139,10 @@ func (f *archiveFacts) heldRefresh(p *policy.Policy, x policy.Shortfall) Concern
 	c := Concern{Key: shortfallKey(p.ID, x.Name), ID: p.ID, Name: x.Name, Since: x.Since,
 		Detail: "Check the files, since ransomware would look the same: " + x.Why + "."}
 	c.group, c.sharesCause, c.gist = source.machine(), true, source.ID.String()+x.Name
-	const change = " many files were replaced or removed, so check them before you approve"
+	change := " many files were replaced or removed, so check them before you approve"
+	if x.Kind.IsLaterHold() {
+		c.group, change = c.gist, " many more files were replaced or removed, so check again before you approve"
+	}
 	c.headline = notify.FittingTitle("the backup of "+x.Name+" is on hold:"+change, "a backup from "+source.machine()+" is on hold:"+change)
 	c.plural = "{n} backups from " + source.machine() + " are on hold:" + change
 	return c

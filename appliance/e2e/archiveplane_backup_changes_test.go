@@ -2,7 +2,9 @@ package e2e
 
 import (
 	"database/sql"
+	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -255,4 +257,48 @@ func TestACopyByRsyncIsKeptAndNotSentAgain(t *testing.T) {
 	}
 	r.restoreDirectory(shape.NewRestore{Path: s.path + "/old.txt"})
 	s.shell(t, `grep -q 'only here' old.txt`)
+}
+
+func TestRansomwareDuringAHoldHasItsOwnAlertAndItsOwnTime(t *testing.T) {
+	r, s := backedUp(t, `mkdir old new early; for i in $(seq 40); do echo old $i > old/$i; echo new $i > new/$i; done; for i in $(seq 12); do echo $i > early/$i; done`)
+	alerts := r.catchAll()
+	s.shell(t, `rm -r old`)
+	r.are(isPinned)
+	r.tells(alerts, "on hold")
+	s.shell(t, `echo wedding > new/wedding`)
+	r.are(isPinned)
+	good := s.remember(t)
+	const encrypt = `for f in %s; do head -c 300 /dev/urandom > $f.locked; rm $f; done`
+	s.shell(t, fmt.Sprintf(encrypt, "early/*"))
+	r.are(isPinned)
+	s.shell(t, fmt.Sprintf(encrypt, "new/*"))
+	r.are(isPinned)
+	m := r.tells(alerts, "(large change 2)")
+	after := regexp.MustCompile(`40 of 92 after \S+ 12 of 53 after (\S+), 41 of 53 after`).FindStringSubmatch(m.text)
+	if after == nil || !strings.Contains(m.text, "--as-of TIME") {
+		t.Fatalf("the alert is %q", m.text)
+	}
+	r.restoreDirectory(shape.NewRestore{Path: s.path, AsOf: shape.Timestamp(after[1]), Delete: true})
+	s.equals(t, ".", good)
+	r.are(isPinned)
+	r.approve("desk.docs")
+	r.are(verified)
+	r.tells(alerts, "no longer on hold")
+}
+
+func TestAHoldNamesTheDamageThatCameBeforeIt(t *testing.T) {
+	r, s := backedUp(t, `mkdir a b; for i in $(seq 12); do echo a $i > a/$i; done; for i in $(seq 40); do echo b $i > b/$i; done`)
+	good := s.remember(t)
+	s.shell(t, `for f in a/*; do head -c 300 /dev/urandom > $f; done`)
+	r.are(verified)
+	s.shell(t, `for f in b/*; do head -c 300 /dev/urandom > $f; done`)
+	r.are(isPinned)
+	f := r.onlyFolder()
+	after := regexp.MustCompile(`12 of 52 after (\S+), 40 of 52 after`).FindStringSubmatch(f.Reason)
+	if after == nil || !strings.Contains(*f.Restore, "--as-of TIME") {
+		t.Fatalf("%+v", f)
+	}
+	r.restoreDirectory(shape.NewRestore{Path: s.path, AsOf: shape.Timestamp(after[1]), Delete: true})
+	s.equals(t, ".", good)
+	r.are(verified)
 }

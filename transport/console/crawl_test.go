@@ -60,4 +60,4 @@ func TestEveryPageForEveryRole(t *testing.T) {
 
 // pagesOfOtherTrouble are linked only during trouble that the sample shop may not have. Each has a test of its own.
 var pagesOfOtherTrouble = []string{"/p/{slug}/bulk-retries/{id}/retry", "/copies/dismiss", "/copies/{key}/accept", "/policies/{id}/approve",
-	"/system/pruning", "/system/review"}
+	"/system/pruning", "/system/review", "/versions/restore", "/restores/{id}", "/restores/{id}/undo"}

@@ -70,7 +70,7 @@ func policiesPage(v *visit) (*page, error) {
 func policyWork(plan shape.PolicyPlan) (lines []string) {
 	for _, w := range plan.Work {
 		what := count(w.Items, "piece") + " of content, " + size(w.Bytes) + ","
-		lines = append(lines, map[string]string{"transfer": "Copy " + what + " to ", "refresh": "Refresh " + what + " on ",
+		lines = append(lines, map[string]string{"transfer": "Copy " + what + " to ",
 			"adopt": "Verify " + what + " on ", "evict": "Evict " + what + " on "}[w.Operation]+w.Daemon+".")
 	}
 	if len(lines) == 0 {
@@ -101,7 +101,7 @@ func policyPage(v *visit) (*page, error) {
 		action{Label: "Edit…", Icon: "pencil", URL: here + "/edit"}, action{Label: "Remove…", Icon: "trash-2", URL: here + "/remove"})
 	var remedies []action
 	if slices.ContainsFunc(plan.Items, func(d shape.PolicyDecision) bool { return len(d.Held) > 0 }) {
-		remedies = append(remedies, action{Label: "Approve refresh…", URL: here + "/approve"})
+		remedies = append(remedies, action{Label: "Approve the change…", URL: here + "/approve"})
 	}
 	if p.Rule.Refresh {
 		remedies = append(remedies, action{Label: "Restore…", URL: query(v.url("versions", "restore"), "path", p.Daemons[string(p.Rule.Source)]+":")})
@@ -170,7 +170,7 @@ func enablePolicyForm(v *visit) (*form, error) {
 
 // approveRefreshForm sends the previews that it listed, so that a source which has changed since is not approved unseen.
 func approveRefreshForm(v *visit) (*form, error) {
-	held := field{Name: "previews", Label: "Held refreshes", Kind: "checkboxes"}
+	held := field{Name: "previews", Label: "Large changes", Kind: "checkboxes"}
 	if err := eachPage(v, v.policyPath("plan"), shape.PolicyPlanQuery{Verdict: "unmet"}, func(unmet []shape.PolicyDecision) bool {
 		for _, d := range unmet {
 			for _, h := range d.Held {
@@ -181,7 +181,7 @@ func approveRefreshForm(v *visit) (*form, error) {
 	}); err != nil {
 		return nil, err
 	}
-	f := &form{Title: "Approve refresh", Text: []string{"No refresh is held."}, Cancel: v.url("policies", v.PathValue("id")),
+	f := &form{Title: "Approve a large change", Text: []string{"No change waits for approval."}, Cancel: v.url("policies", v.PathValue("id")),
 		CLI: cli("policies", "approve", v.PathValue("id"))}
 	if len(held.Options) == 0 {
 		return f, nil

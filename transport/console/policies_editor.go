@@ -118,7 +118,7 @@ func policyFields(r shape.PolicyRule, daemons []option) []field {
 			{Name: "rule.to", Label: "Further copies may go to", Kind: "checkboxes", Options: daemons, Values: ids(r.To), Help: "None means wherever a route leads.", Advanced: true},
 			{Name: "rule.refresh", Label: labelRefreshCopies, Kind: "checkbox", Value: tickedIf(r.Refresh), Advanced: true},
 			{Name: "rule.refresh_limit_percent", Label: "Hold updates above this percentage", Kind: "number", Placeholder: "30", Value: limit,
-				Help: "Updates that remove or replace more of a copy within a week wait for your approval.", Advanced: true},
+				Help: "If more of the files are removed or replaced at once, the copy waits for your approval.", Advanced: true},
 			{Name: "rule.keep_versions_seconds", Label: "Keep replaced files for", Help: "Such as 90d. Leave empty to keep them forever.",
 				Value: span(r.KeepVersionsSeconds), Advanced: true},
 			{Name: "rule.keep_deleted_seconds", Label: "Keep deleted files for", Help: "Such as 365d. Leave empty to keep their last version forever.",

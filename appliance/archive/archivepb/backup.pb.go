@@ -1529,7 +1529,9 @@ type SnapshotInfo struct {
 	// The earlier snapshot at which the plain copy stays; 0: none.
 	Pinned uint64 `protobuf:"varint,5,opt,name=pinned,proto3" json:"pinned,omitempty"`
 	// For PATH: the tree that has the path. It may be one of evicted or deleted files.
-	TreeSha256    string `protobuf:"bytes,6,opt,name=tree_sha256,json=treeSha256,proto3" json:"tree_sha256,omitempty"`
+	TreeSha256 string `protobuf:"bytes,6,opt,name=tree_sha256,json=treeSha256,proto3" json:"tree_sha256,omitempty"`
+	// How many files of the snapshot before it it has replaced or removed.
+	LostFiles     uint64 `protobuf:"varint,7,opt,name=lost_files,json=lostFiles,proto3" json:"lost_files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1604,6 +1606,13 @@ func (x *SnapshotInfo) GetTreeSha256() string {
 		return x.TreeSha256
 	}
 	return ""
+}
+
+func (x *SnapshotInfo) GetLostFiles() uint64 {
+	if x != nil {
+		return x.LostFiles
+	}
+	return 0
 }
 
 // BackupReport is what a change of a backup has found.
@@ -2268,7 +2277,7 @@ const file_archive_control_v1_backup_proto_rawDesc = "" +
 	"\fStoredBackup\x12\x17\n" +
 	"\aroot_id\x18\x01 \x01(\tR\x06rootId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x128\n" +
-	"\x06source\x18\x03 \x01(\v2 .archive_control.v1.BackupSourceR\x06sourceJ\x06\b\x84\a\x10\xe8\a\"\xca\x01\n" +
+	"\x06source\x18\x03 \x01(\v2 .archive_control.v1.BackupSourceR\x06sourceJ\x06\b\x84\a\x10\xe8\a\"\xe9\x01\n" +
 	"\fSnapshotInfo\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x125\n" +
 	"\btaken_at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\atakenAt\x12\x14\n" +
@@ -2276,7 +2285,9 @@ const file_archive_control_v1_backup_proto_rawDesc = "" +
 	"\x05bytes\x18\x04 \x01(\x04R\x05bytes\x12\x16\n" +
 	"\x06pinned\x18\x05 \x01(\x04R\x06pinned\x12\x1f\n" +
 	"\vtree_sha256\x18\x06 \x01(\tR\n" +
-	"treeSha256J\x06\b\x84\a\x10\xe8\a\"\xa3\x01\n" +
+	"treeSha256\x12\x1d\n" +
+	"\n" +
+	"lost_files\x18\a \x01(\x04R\tlostFilesJ\x06\b\x84\a\x10\xe8\a\"\xa3\x01\n" +
 	"\fBackupReport\x128\n" +
 	"\x06newest\x18\x01 \x01(\v2 .archive_control.v1.SnapshotInfoR\x06newest\x12=\n" +
 	"\bproblems\x18\x02 \x03(\v2!.archive_control.v1.BackupProblemR\bproblems\x12\x12\n" +

@@ -430,16 +430,6 @@ func TestAForgottenFileWhosePathIsReusedCountsAsDeleted(t *testing.T) {
 	r.wantVersion("film", "evicted")
 }
 
-func TestADecisionDoesNotMakeAnOldScanLookFresh(t *testing.T) {
-	r := newRig(t)
-	r.write("film", "1", "other", "2")
-	scanned := r.runSafely()
-	r.now = r.now.AddDate(0, 3, 0)
-	if s := testkit.Must(r.backup.Evict(t.Context(), "job", []string{"film"})).Snapshot; !s.CompleteAt.Equal(scanned.CompleteAt) {
-		t.Errorf("complete at %v, but last scanned at %v", s.CompleteAt, scanned.CompleteAt)
-	}
-}
-
 func TestExpiringIdenticalFilesTakesLinearWork(t *testing.T) {
 	cost := func(n int) (stats int) {
 		r := newRigAt(t, t.TempDir(), t.TempDir(), func(op beneath.Op, _ string) error {

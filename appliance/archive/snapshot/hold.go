@@ -11,42 +11,47 @@ import (
 const (
 	// DefaultChangeLimit is the percentage of files that may lose their content at once.
 	DefaultChangeLimit = 30
-	// fewFiles may always lose theirs: in a small directory, ordinary work changes any share.
-	fewFiles = 10
+	// FewFiles may always lose theirs: in a small directory, ordinary work changes any share.
+	FewFiles = 10
 )
 
-// pinFor applies the one rule about large changes. It returns the number of the shown snapshot if a large share of its files have
-// contents that next lacks, and otherwise 0.
+// pinFor returns the number of the shown snapshot if the change from that to next is large, and otherwise 0.
 func (s *session) pinFor(shown, next *Snapshot) (uint64, error) {
 	if shown == nil {
 		return 0, nil
 	}
-	limit := int64(cmp.Or(s.backup.ChangeLimit, DefaultChangeLimit))
-	isLarge := func(lost int64) bool {
-		return lost*100 > limit*shown.Files && (lost > fewFiles || next.Tree == Hash{})
+	lost, err := s.forest.lostFiles(shown, next)
+	if err != nil || !IsLarge(lost, shown.Files, next.Tree == Hash{}, s.backup.ChangeLimit) {
+		return 0, err
 	}
+	return shown.Number, nil
+}
+
+// IsLarge is the one rule about large changes. A limit of 0 is the default.
+func IsLarge(lost, of int64, leavesNothing bool, limit int) bool {
+	return lost*100 > int64(cmp.Or(limit, DefaultChangeLimit))*of && (lost > FewFiles || leavesNothing)
+}
+
+// lostFiles counts those of an earlier snapshot whose contents next lacks. Of a few, it does not look whether they lie elsewhere.
+func (f *forest) lostFiles(earlier, next *Snapshot) (int64, error) {
 	var replaced table.Table[struct{}]
-	err := s.forest.changes("", shown.Tree, next.Tree, func(_ string, was, is *Entry) error {
+	err := f.changes("", earlier.Tree, next.Tree, func(_ string, was, is *Entry) error {
 		if was.hasContent() && (is == nil || is.Hash != was.Hash) {
 			replaced.Add(keyOf(was.Hash), struct{}{})
 		}
 		return nil
 	})
 	for _, tree := range next.trees() {
-		if err != nil || !isLarge(int64(replaced.Len())) {
-			return 0, err
+		if err == nil && (replaced.Len() > FewFiles || next.Tree == Hash{}) {
+			err = f.walk(tree, func(_ string, e *Entry) error {
+				for found := e.hasContent(); found; {
+					_, found = replaced.Pop(keyOf(e.Hash))
+				}
+				return nil
+			})
 		}
-		err = s.forest.walk(tree, func(_ string, e *Entry) error {
-			for found := e.hasContent(); found; {
-				_, found = replaced.Pop(keyOf(e.Hash))
-			}
-			return nil
-		})
 	}
-	if err != nil || !isLarge(int64(replaced.Len())) {
-		return 0, err
-	}
-	return shown.Number, nil
+	return int64(replaced.Len()), err
 }
 
 // ErrNoSnapshot is the error of a backup that has none, or not the one that was asked for.

@@ -42,7 +42,7 @@ func (c *checkout) findLinks() error {
 		if err != nil {
 			return ignoreAbsent(err)
 		}
-		if has, err := c.has(path, st, e.Hash, e.Size); !has {
+		if has, err := c.has(path, st, e.Hash, e.Size); !has || !c.mayStay(path, st, e) {
 			return err
 		}
 		id := c.root.FileID(path, *st)
@@ -67,7 +67,7 @@ func (c *checkout) linksFit(path string, st *beneath.Stat, e *Entry) (fits bool,
 		owner, taken := c.links.owners[id]
 		if e.LinkGroup != 0 {
 			fits = owner == groupOf(e)
-		} else if fits = !taken; fits {
+		} else if fits = !taken && c.mayStay(path, st, e); fits {
 			c.links.owners[id] = groupKey{}
 		}
 	}
@@ -75,6 +75,11 @@ func (c *checkout) linksFit(path string, st *beneath.Stat, e *Entry) (fits bool,
 		c.record(path, e.Hash)
 	}
 	return fits, nil
+}
+
+// mayStay keeps new attributes from an inode that may have names outside the plain copy, such as in rsnapshot's older snapshots.
+func (c *checkout) mayStay(path string, st *beneath.Stat, e *Entry) bool {
+	return c.exact || st.Nlink < 2 || c.dressed(path, st, e)
 }
 
 // otherName returns another path of the same inode that the workdir knows; "" if there is none.

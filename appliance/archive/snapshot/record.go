@@ -29,11 +29,10 @@ type Snapshot struct {
 	Time   time.Time `json:"time"` // by the destination's clock
 	// In a snapshot, State.Tree has the parent's version of what could not be read.
 	State
-	UnreadCount int `json:"unread_count,omitempty"`
-	// CompleteAt is the time of the last snapshot for which everything was read, and so of this one's oldest part.
-	CompleteAt time.Time `json:"complete_at,omitzero"`
-	Files      int64     `json:"files"`
-	Bytes      int64     `json:"bytes"`
+	UnreadCount int   `json:"unread_count,omitempty"`
+	Files       int64 `json:"files"`
+	Bytes       int64 `json:"bytes"`
+	Lost        int64 `json:"lost,omitempty"` // the parent's files that it has replaced or removed
 
 	Evictions []Eviction `json:"evictions,omitempty"`
 	// Pinned is the earlier snapshot that the plain copy stays at, because so much has changed since; 0 if it shows this one.

@@ -80,9 +80,6 @@ func (x *replication) snapshot(theirs *Snapshot) (*Result, error) {
 	if r.Unread, err = x.fetchContents(next, x.from); err != nil {
 		return nil, err
 	}
-	if len(r.Unread) == len(theirs.Unread) {
-		next.CompleteAt = theirs.CompleteAt
-	}
 	next.UnreadCount += max(0, theirs.UnreadCount-len(theirs.Unread))
 	for _, e := range theirs.Evictions {
 		_, lacking, err := x.fetchAll(e.Tree)

@@ -371,3 +371,6 @@ func (r *Reader) Snapshots() ([]*Snapshot, error) {
 	records, err := r.Records()
 	return slices.DeleteFunc(records, func(s *Snapshot) bool { return s.Deleted }), err
 }
+
+// Safe reports that the snapshot equals the scan, and has no known damage.
+func (r *Result) Safe() bool { return len(r.Unread) == 0 && len(r.Damaged) == 0 }

@@ -187,8 +187,7 @@ func (s *scanner) entry(dir *listing, e *Entry) (corrupt Hash, err error) {
 		}
 		return corrupt, err
 	}
-	s.scan.Special++
-	return Hash{}, nil
+	return Hash{}, nil // a socket, pipe or device
 }
 
 func readXattrs(dir *beneath.Root, name string, e *Entry) error {

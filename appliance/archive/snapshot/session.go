@@ -168,11 +168,13 @@ func (s *session) append(record *Snapshot) error {
 func (s *session) commit(next *Snapshot) error {
 	var deleted []Hash
 	if s.newest != nil {
-		var err error
-		if deleted, err = s.forest.deletedFiles(s.newest, next); err != nil {
+		lost, err := s.forest.lostFiles(s.newest, next)
+		if next.Parent, next.Lost = s.newest.Number, lost; err == nil {
+			deleted, err = s.forest.deletedFiles(s.newest, next)
+		}
+		if err != nil {
 			return err
 		}
-		next.Parent = s.newest.Number
 		if shown := cmp.Or(s.newest.Pinned, s.newest.Number); shown != next.Pinned {
 			if err := s.writeFile(s.leavingFile(shown), nil); err != nil {
 				return err

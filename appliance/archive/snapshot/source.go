@@ -61,8 +61,6 @@ type State struct {
 // Scan is a State, and the Origin of its trees and contents.
 type Scan struct {
 	State
-	// Special counts the sockets, pipes and devices, which are left out.
-	Special int
 
 	source   *Source
 	pages    map[Hash]string

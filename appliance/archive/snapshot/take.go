@@ -27,9 +27,6 @@ type Result struct {
 	HistoryDamage error
 }
 
-// Safe reports that the snapshot equals the scan, and has no known damage.
-func (r *Result) Safe() bool { return len(r.Unread) == 0 && len(r.Damaged) == 0 }
-
 // TakeOptions are decisions of the user about one run.
 type TakeOptions struct {
 	// AcceptMounts takes what is mounted now in the place of what the last snapshot has recorded.
@@ -71,9 +68,6 @@ func (b *Backup) Take(ctx context.Context, state State, from Origin, o TakeOptio
 	r := &Result{}
 	if r.Unread, err = s.fetchContents(next, from); err != nil {
 		return nil, err
-	}
-	if len(r.Unread) == 0 {
-		next.CompleteAt = next.Time
 	}
 	if next.Pinned, err = s.pinFor(before.snapshot, next); err != nil {
 		return nil, err

@@ -7,6 +7,7 @@ import (
 	"hash/maphash"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -152,7 +153,7 @@ func TestABackupWritesNothingIntoItsSourceAndNeedsNoRoomThere(t *testing.T) {
 func TestWhatCannotBeReadKeepsItsVersion(t *testing.T) {
 	r := newRig(t)
 	r.write("locked/a", "one", "secret", "two", "open", "three")
-	complete := r.runSafely()
+	r.runSafely()
 	r.write("secret", "newer", "never", "read", "open", "edited")
 	readable := r.source
 	r.source = NewSource(beneathtest.Open(t, r.src, beneathtest.Always(beneath.OpReadDir, "locked", syscall.EACCES),
@@ -160,13 +161,11 @@ func TestWhatCannotBeReadKeepsItsVersion(t *testing.T) {
 	result := r.run()
 	wantProblems(t, result.Unread, "unreadable locked", "unreadable never", "unreadable secret")
 	wantFiles(t, r.dst, "locked/a", "one", "secret", "two", "open", "edited")
-	if result.Safe() || !result.Snapshot.CompleteAt.Equal(complete.Time) || r.run().Recorded {
+	if result.Safe() || r.run().Recorded {
 		t.Errorf("%+v", result.Snapshot)
 	}
 	r.source = readable
-	if s := r.runSafely(); !s.CompleteAt.Equal(s.Time) {
-		t.Errorf("complete at %v", s.CompleteAt)
-	}
+	r.runSafely()
 }
 
 func TestAMissingMountIsUnreadable(t *testing.T) {
@@ -315,4 +314,17 @@ func TestOneRunWritesAtATime(t *testing.T) {
 	if r.runSafely(); !asked {
 		t.Error("an expiry ran beside the backup")
 	}
+}
+
+func TestAnAdoptedCopyLeavesItsOtherHardLinksAlone(t *testing.T) {
+	r, older, reference := newRig(t), t.TempDir(), t.TempDir()
+	r.write("single", "one", "pair", "two", "same", "three")
+	testkit.NoError(t, os.Link(r.src+"/pair", r.src+"/twin"))
+	for _, line := range [][]string{{"-a", r.src + "/.", r.dst}, {"-a", r.src + "/.", reference}, {"-al", r.dst + "/.", older}} {
+		testkit.NoError(t, exec.Command("cp", line...).Run())
+	}
+	testkit.NoError(t, os.Chmod(r.src+"/single", 0o400), os.Chtimes(r.src+"/pair", time.Time{}, time.Unix(1e9, 0)))
+	r.runSafely()
+	wantSame(t, "the plain copy", r.src, r.dst)
+	wantSame(t, "the older snapshot", reference, older)
 }

@@ -79,6 +79,9 @@ type Progress struct {
 	Listed string   `json:"listed,omitempty"`
 	Newest Snapshot `json:"newest,omitzero"`
 	Pinned Snapshot `json:"pinned,omitzero"`
+	// Changes are the steps of the large change, and LaterChanges how many more large ones have followed it.
+	Changes      []Step `json:"changes,omitempty"`
+	LaterChanges int    `json:"later_changes,omitempty"`
 	// PinnedSince is when a run first reported the large change, and NewestAt when the scan of Newest began.
 	PinnedSince time.Time `json:"pinned_since,omitzero"`
 	NewestAt    time.Time `json:"newest_at,omitzero"`
@@ -138,12 +141,13 @@ type Snapshot struct {
 	At     time.Time `json:"at"` // by the destination's clock
 	Files  int64     `json:"files"`
 	Bytes  int64     `json:"bytes"`
+	Lost   int64     `json:"lost,omitempty"`
 	Pinned int64     `json:"pinned,omitempty"`
 }
 
 func snapshotOf(s *pb.SnapshotInfo) Snapshot {
 	return Snapshot{Number: int64(s.GetNumber()), At: s.GetTakenAt().AsTime().Truncate(time.Microsecond), Files: int64(s.GetFiles()),
-		Bytes: int64(s.GetBytes()), Pinned: int64(s.GetPinned())}
+		Bytes: int64(s.GetBytes()), Lost: int64(s.GetLostFiles()), Pinned: int64(s.GetPinned())}
 }
 
 // Problem is the paths that have one kind of problem.

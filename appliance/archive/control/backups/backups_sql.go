@@ -54,17 +54,21 @@ func selectSnapshotNumbers(tx store.Reader, backupNo int64) ([]uint64, error) {
 	return store.Column[uint64](tx, `SELECT number FROM archive_snapshots WHERE backup_no = ? ORDER BY number`, backupNo)
 }
 
-// selectSnapshot is zero if there is no such row.
-func selectSnapshot(tx store.Reader, backupNo, number int64) (s Snapshot, err error) {
-	err = tx.QueryRow(`SELECT number, taken_at, files, bytes, pinned FROM archive_snapshots WHERE backup_no = ? AND number = ?`, backupNo, number).
-		Scan(&s.Number, &s.At, &s.Files, &s.Bytes, &s.Pinned)
-	return s, store.NoRowIsZero(err)
+// selectSnapshotsFrom reads the rows from some before a number on, in order.
+func selectSnapshotsFrom(tx store.Reader, backupNo, number int64, before int) ([]Snapshot, error) {
+	return store.All(tx, func(row *store.Row) (s Snapshot, err error) {
+		err = row.Scan(&s.Number, &s.At, &s.Files, &s.Bytes, &s.Lost, &s.Pinned)
+		return s, err
+	}, `SELECT number, taken_at, files, bytes, lost, pinned FROM archive_snapshots WHERE backup_no = ?1 AND number >= (
+		SELECT min(number) FROM (SELECT number FROM archive_snapshots WHERE backup_no = ?1 AND number <= ?2 ORDER BY number DESC LIMIT ?3 + 1))
+		ORDER BY number`, backupNo, number, before)
 }
 
 // putSnapshot writes nothing if the row is there already.
 func putSnapshot(tx *store.Tx, backupNo int64, s Snapshot) error {
-	_, err := tx.Exec(`INSERT INTO archive_snapshots (backup_no, number, taken_at, files, bytes, pinned) VALUES (?1, ?2, ?3, ?4, ?5, ?6)
-		ON CONFLICT DO UPDATE SET taken_at = ?3, files = ?4, bytes = ?5, pinned = ?6 WHERE taken_at <> ?3`, backupNo, s.Number, s.At, s.Files, s.Bytes, s.Pinned)
+	_, err := tx.Exec(`INSERT INTO archive_snapshots (backup_no, number, taken_at, files, bytes, lost, pinned) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)
+		ON CONFLICT DO UPDATE SET taken_at = ?3, files = ?4, bytes = ?5, lost = ?6, pinned = ?7 WHERE taken_at <> ?3`,
+		backupNo, s.Number, s.At, s.Files, s.Bytes, s.Lost, s.Pinned)
 	return err
 }
 

@@ -26,7 +26,7 @@ func (r *run) write(ctx context.Context, q *pb.BackupRequest, change func(*Progr
 			return nil, err
 		}
 	}
-	return report, r.update(ctx, r.Backup, func(tx *store.Tx, p *Progress) (err error) {
+	return report, r.update(ctx, r.Backup, func(tx *store.Tx, p *Progress) error {
 		if err := cmp.Or(putSnapshot(tx, r.No, newest), r.replaceSnapshots(tx, all)); err != nil {
 			return err
 		}
@@ -42,7 +42,8 @@ func (r *run) write(ctx context.Context, q *pb.BackupRequest, change func(*Progr
 		}
 		change(p, report)
 		p.Listed = response.GetSnapshotsSha256()
-		p.Pinned, err = selectSnapshot(tx, r.No, newest.Pinned)
+		around, err := selectSnapshotsFrom(tx, r.No, newest.Pinned, stepsShown)
+		p.noteLargeChange(around, newest.Pinned, r.Policy.ChangeLimit)
 		return err
 	})
 }

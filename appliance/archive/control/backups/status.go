@@ -187,37 +187,9 @@ func (j *judge) losses() {
 	}
 }
 
-func (j *judge) largeChange() {
-	switch {
-	case j.Newest.Pinned == 0:
-	case j.approvedSnapshot(j.all) != 0:
-		j.add(Copying, "", "", "the copy is to follow the change that was approved")
-	case j.Newest.Files == 0:
-		j.add(AtRisk, Held, restoreCommand(j.Source()), "the directory is empty, and only the backup has its %s; if you have emptied it, run `%s`",
-			human.Count(j.Pinned.Files, "file"), j.policyCommand("approve"))
-	default:
-		j.add(AtRisk, Held, j.policyCommand("approve"), "many files were replaced or removed, and that waits for your approval; the copy stays as of %s, "+
-			"with %s, and the snapshot of %s has %s", Moment(j.Pinned.At), human.Count(j.Pinned.Files, "file"), Moment(j.Newest.At), human.Count(j.Newest.Files, "file"))
-	}
-}
-
 // Moment spells a time that --as-of takes back. It is rounded up, so that it includes a snapshot of that time.
 func Moment(t time.Time) string {
 	return t.Add(time.Millisecond - 1).Truncate(time.Millisecond).Local().Format("2006-01-02T15:04:05.999Z07:00")
-}
-
-// undoCommand is the same for all destinations that are there: it brings back the latest state that any of them has pinned.
-func (j *judge) undoCommand() string {
-	if j.HoldID() == uuid.Nil || j.Newest.Files == 0 {
-		return ""
-	}
-	best := j.Backup
-	for _, other := range j.all {
-		if other.hasSourceOf(j.Backup) && other.Newest.Pinned != 0 && j.isReady(other.To) && (other.Pinned.At.After(best.Pinned.At) || !j.isReady(best.To)) {
-			best = other
-		}
-	}
-	return restoreCommand(j.Source()) + " --as-of " + Moment(best.Pinned.At) + " --from " + human.ShellWord(best.Holder()) + " --delete"
 }
 
 // patientTries is how often a run may fail for a passing reason before a user is told.

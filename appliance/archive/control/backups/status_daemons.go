@@ -148,10 +148,10 @@ func (j *judge) advice() (list []string) {
 	return slices.Compact(list)
 }
 
-// awayAdvice is for a destination that is away without leave.
+// awayAdvice is for a destination that is away without leave, or lacks changes. Another disk in its place counts as away too.
 func (j *judge) awayAdvice(d *Directories) (list []string) {
 	away := j.To.Away
-	if away.Since.IsZero() || away.Excused(j.now) {
+	if away.Since.IsZero() || away.Excused(j.now) && j.isCurrent() {
 		return nil
 	}
 	if away.Allowed == 0 && !j.hasDestinationStopped() {

@@ -33,7 +33,7 @@ func (r *Rule) inheritBackup(old *Rule) error {
 	if r.Backup != nil || old.Backup == nil {
 		return nil
 	}
-	const fixed = "cannot be changed in a backup that `signalbox folders add DIR` has made; "
+	const fixed = "cannot be changed in a backup that `folders add` has made; "
 	switch r.Backup = old.Backup; {
 	case r.Source != old.Source:
 		return fault.Field("source", fixed+"add the other directory with that command")

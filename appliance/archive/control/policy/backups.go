@@ -3,6 +3,7 @@ package policy
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -118,7 +119,7 @@ func (pl *planner) statusRows(b *backups.Status) (rows []Decision) {
 			if b.Restore != "" {
 				row.Why += "; if the change is not yours, undo it: `" + b.Restore + "`"
 			}
-			row.Held = &HeldChange{ID: b.HoldID(), Root: b.SourceRoot, Target: b.Holder(), Since: b.PinnedSince}
+			row.Held = &HeldChange{ID: b.HoldID(), Root: b.SourceRoot, Target: b.Holder(), Since: b.PinnedSince, later: b.LaterChanges}
 		}
 		rows = append(rows, row)
 	}
@@ -144,6 +145,17 @@ type HeldChange struct {
 	Root   string    // of the source
 	Target string
 	Since  time.Time
+
+	later int // further large changes since
+}
+
+// laterSubjects give the first few changes that follow a held one an alert each, since the user may have taken that for their own.
+func (d *Decision) laterSubjects() (names []string) {
+	const most = 5
+	for i := 0; d.Held != nil && i < min(d.Held.later, most); i++ {
+		names = append(names, fmt.Sprintf("%s (large change %d)", d.Name, i+2))
+	}
+	return names
 }
 
 // Approve lets the copies follow these changes. Conflict: one of them does not wait, or no longer.

@@ -27,6 +27,7 @@ const (
 	nameCollision TroubleKind = "collision"
 	wrongPath     TroubleKind = "path"
 	refreshHeld   TroubleKind = "held"
+	heldAgain     TroubleKind = "held_again" // only of shortfalls
 	copyDamaged   TroubleKind = "damaged"
 	backupChanged TroubleKind = "changed"
 )
@@ -42,7 +43,10 @@ func (k TroubleKind) Suffix() string { return troubleTexts[k] }
 func (k TroubleKind) HasOwnAlert() bool { return k.IsHold() || k == copyDamaged }
 
 // IsHold reports the kind of a large change that waits for approval.
-func (k TroubleKind) IsHold() bool { return k == refreshHeld }
+func (k TroubleKind) IsHold() bool { return k == refreshHeld || k == heldAgain }
+
+// IsLaterHold reports a large change that has followed one which is still held.
+func (k TroubleKind) IsLaterHold() bool { return k == heldAgain }
 
 // IsNoSpace reports the kind of a target that is full.
 func (k TroubleKind) IsNoSpace() bool { return k == noSpace }
@@ -150,10 +154,15 @@ func (pl *planner) shortfallChanges(plan Plan, unmet []Decision) (changed []Shor
 	stored, current := pl.shortfalls[pl.p.No], map[string]Shortfall{}
 	for i := range slices.Backward(unmet) { // the first of a name stands for all
 		x := pl.shortfallOf(&unmet[i])
-		if was, known := stored[x.Name]; known && was.Verdict != Met {
-			x.Since = was.Since
+		for n, name := range append([]string{x.Name}, unmet[i].laterSubjects()...) {
+			if x.Name, x.Since = name, pl.now; n > 0 {
+				x.Kind = heldAgain
+			}
+			if was, known := stored[x.Name]; known && was.Verdict != Met {
+				x.Since = was.Since
+			}
+			current[x.Name] = x
 		}
-		current[x.Name] = x
 	}
 	isMet := map[string]bool{"": true}
 	for i := range plan.Decisions {
@@ -162,7 +171,11 @@ func (pl *planner) shortfallChanges(plan Plan, unmet []Decision) (changed []Shor
 		others, seen := isMet[name]
 		isMet[name] = d.Verdict == Met && (others || !seen)
 		if d.backup != "" { // a large change is over once no destination reports it
-			isMet[d.Name] = true
+			for held, x := range stored {
+				if held == d.Name || x.Kind == heldAgain && strings.HasPrefix(held, d.Name+" ") {
+					isMet[held] = true
+				}
+			}
 		}
 	}
 	for name, x := range stored {

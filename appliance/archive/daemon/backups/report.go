@@ -54,7 +54,8 @@ func (all *problems) addByCause(list []snapshot.Problem) {
 }
 
 func infoOf(s *snapshot.Snapshot) *pb.SnapshotInfo {
-	return &pb.SnapshotInfo{Number: s.Number, TakenAt: timestamppb.New(s.Time), Files: uint64(s.Files), Bytes: uint64(s.Bytes), Pinned: s.Pinned}
+	return &pb.SnapshotInfo{Number: s.Number, TakenAt: timestamppb.New(s.Time), Files: uint64(s.Files), Bytes: uint64(s.Bytes), Pinned: s.Pinned,
+		LostFiles: uint64(s.Lost)}
 }
 
 func (c *call) reportOf(r *snapshot.Result, err error) (*pb.BackupReport, error) {

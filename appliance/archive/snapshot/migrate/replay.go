@@ -163,9 +163,6 @@ func (r *replayer) advance(at time.Time, now *moment, bare snapshot.Hash) error 
 		now.root.onto(&r.state.Attrs)
 	}
 	r.bare, r.state.Time, r.state.UnreadCount, r.state.Unread = bare, at, len(r.lost), r.someLost()
-	if len(r.lost) == 0 && !at.Equal(r.facts.Now) {
-		r.state.CompleteAt = at
-	}
 	isNews := r.state.Tree != before.Tree || r.state.UnreadCount != before.UnreadCount
 	if isNews || len(r.records) > 0 && r.state.Attrs != before.Attrs {
 		r.records = append(r.records, new(r.state))

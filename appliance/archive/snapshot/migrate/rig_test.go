@@ -265,7 +265,7 @@ func (r *rig) take() (*snapshot.Result, []string) {
 	scan := r.scan()
 	from := &countingOrigin{Origin: scan}
 	result, err := r.backup().Take(r.t.Context(), scan.State, from, snapshot.TakeOptions{})
-	if err != nil || !result.Safe() || len(result.NotShown)+len(result.DamagedEvicted) > 0 {
+	if err != nil || len(result.Unread)+len(result.Damaged)+len(result.NotShown)+len(result.DamagedEvicted) > 0 {
 		r.t.Fatalf("%v: %+v", err, result)
 	}
 	slices.Sort(from.sent)

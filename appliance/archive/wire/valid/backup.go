@@ -188,6 +188,7 @@ func (c *checker) snapshotInfo(m *pb.SnapshotInfo) {
 	c.counter("files", m.Files)
 	c.counter("bytes", m.Bytes)
 	c.counter("pinned", m.Pinned)
+	c.counter("lost_files", m.LostFiles)
 	c.hashOrEmpty("tree_sha256", m.TreeSha256)
 }
 
