@@ -302,3 +302,12 @@ func TestAHoldNamesTheDamageThatCameBeforeIt(t *testing.T) {
 	s.equals(t, ".", good)
 	r.are(verified)
 }
+
+func TestTheDaemonsTokenStaysOutWhateverIsExcluded(t *testing.T) {
+	r, _ := backedUp(t, `mkdir signalbox-daemon; echo secret > signalbox-daemon/token; echo a > a; echo b > b`)
+	r.changePolicy("desk.docs", func(rule *shape.PolicyRule) { rule.Select.Exclude = []string{"b"} })
+	r.are(verified)
+	if found := r.to.shell(t, `find desk/docs -name token`); found != "" {
+		t.Errorf("the destination has %s", found)
+	}
+}

@@ -119,7 +119,7 @@ func (s *Service) partOf(ctx context.Context, c *catalog, from response, q Reque
 	if p.Root, err = s.rootFor(ctx, to, from.held, q.Root); err != nil {
 		return nil, err
 	}
-	scope := &pb.BackupScope{Ignore: folder.LitterPatterns(), Excludes: []string{archive.DaemonsDir}, BesideTorrents: from.name != ""}
+	scope := &pb.BackupScope{Ignore: folder.LitterPatterns(), BesideTorrents: from.name != ""}
 	if b := from.backup; b != nil && !b.Replicates {
 		scope = b.scope(c.backups)
 	}

@@ -89,9 +89,9 @@ func (s *scope) isOutside(name string, isDir bool) bool {
 	return slices.ContainsFunc(s.excludes, covers) || len(s.paths) > 0 && !slices.ContainsFunc(s.paths, leadsTo)
 }
 
-// ignores reports a path that a scan leaves out.
+// ignores reports a path that a scan leaves out. No policy can select the daemons' token.
 func (s *scope) ignores(name string, isDir bool) bool {
-	if s.others[name] || s.isOutside(name, isDir) {
+	if name == archive.DaemonsDir || s.others[name] || s.isOutside(name, isDir) {
 		return true
 	}
 	if below := folder.Below(name); below != "" {
