@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -131,4 +132,28 @@ func TestAnEmptiedDestinationIsNotSafeWhileItsSourceIsOff(t *testing.T) {
 	r.to.shell(t, `rm -r desk`)
 	r.to.Start()
 	r.are("at_risk: desk is offline, and the destination lacks some of its files")
+}
+
+func TestARestoredDatabaseRepeatsNoRestore(t *testing.T) {
+	r, s := backedUp(t, twoFolders)
+	s.shell(t, `echo edited >> taxes/1.txt`)
+	made := r.previewRestore(shape.NewRestore{Path: s.path, Delete: true})
+	s.Stop()
+	r.Do("POST", "/archive/restores/"+made.ID+"/start", nil, 200, nil)
+	older := filepath.Join(t.TempDir(), "older")
+	r.restartWith(func() { copyDatabase(t, r.DatabasePath(), older) })
+	s.Start()
+	r.Eventually("the restore", func() bool {
+		r.clock.By(time.Second)
+		return r.Count(`SELECT count(*) FROM archive_restores WHERE state = 'completed'`) == 1
+	})
+	s.shell(t, `echo 'later work' | tee -a taxes/1.txt > taxes/new.txt`)
+	later := s.remember(t)
+
+	r.restartWith(func() { copyDatabase(t, older, r.DatabasePath()) })
+	r.are(verified)
+	s.equals(t, ".", later)
+	if x := r.awaitRestore(made.ID); x.State != "failed" || !strings.Contains(*x.Error, "database") {
+		t.Errorf("%+v", x)
+	}
 }

@@ -20,7 +20,8 @@ func buildHeld(ctx context.Context, b *base, s *services) (plane, error) {
 		{"rule runs", s.agents.rules.HeldWork()},
 	}
 	if b.cfg.Archive.Enabled {
-		sources = append(sources, named{"jobs", s.archive.jobs.HeldWork()}, named{"policies", s.archive.policies.HeldWork()})
+		sources = append(sources, named{"jobs", s.archive.jobs.HeldWork()}, named{"policies", s.archive.policies.HeldWork()},
+			named{"restores", s.archive.backups.HeldWork()})
 	}
 	s.held = held.New(b.db, b.auditLog)
 	for _, src := range sources {
