@@ -311,3 +311,23 @@ func TestTheDaemonsTokenStaysOutWhateverIsExcluded(t *testing.T) {
 		t.Errorf("the destination has %s", found)
 	}
 }
+
+func TestARestoreLeavesWhatIsNoLongerBackedUp(t *testing.T) {
+	r, s := backedUp(t, `mkdir work app; echo old > work/a; echo old > app/.env; echo old > app/main`)
+	first := r.now()
+	r.changePolicy("desk.docs", func(rule *shape.PolicyRule) {
+		rule.Select.Exclude, rule.Ignore = append(rule.Select.Exclude, "work"), &[]string{".env"}
+	})
+	s.shell(t, `echo new | tee work/a work/b app/.env app/main`)
+	r.are(verified)
+	has := func(want string) {
+		t.Helper()
+		if got := s.shell(t, `echo $(grep -r '' work app | sort)`); got != want {
+			t.Errorf("the directory has %q, want %q", got, want)
+		}
+	}
+	r.restoreDirectory(shape.NewRestore{Path: s.path, AsOf: first, Delete: true})
+	has("app/.env:new app/main:old work/a:new work/b:new")
+	r.restoreDirectory(shape.NewRestore{Path: s.path + "/work", Delete: true})
+	has("app/.env:new app/main:old work/a:old work/b:new")
+}

@@ -163,3 +163,32 @@ func TestANewBackupKeepsWhatWasEvictedIntoItsCopy(t *testing.T) {
 	})
 	sameListing(t, listing(t, r.to.at("Camera")), map[string]string{"1.jpg": "one", "2.jpg": "two"})
 }
+
+// alsoKeeps adds a policy that backs up from the same source.
+func (r folderRig) alsoKeeps(name string, to *holder, selection func(*shape.PolicyRule)) {
+	rule := shape.PolicyRule{Source: shape.UUID(r.from.ID.String()), Copies: 2, Refresh: true, KeepFreeBytes: 1,
+		On: []shape.PolicyPlace{{Daemon: shape.UUID(to.ID.String())}}}
+	selection(&rule)
+	r.Do("POST", "/archive/policies", shape.NewArchivePolicy{Name: name, Rule: rule}, 201, nil)
+	r.Do("POST", "/archive/policies/"+name+"/enable", `{"revision":1}`, 200, nil)
+	r.awaitMet("/archive/policies/"+name, 1)
+}
+
+func TestARestoreCoversAllPoliciesOfItsBackup(t *testing.T) {
+	r := newFolderRig(t)
+	folders := []string{"photos", "letters", "scratch"}
+	for _, name := range folders {
+		r.from.put(name+"/a", "old "+name)
+	}
+	r.keeps(func(rule *shape.PolicyRule) { rule.Refresh, rule.Select.Exclude = true, []string{"letters", "scratch"} })
+	r.awaitMet(keepPolicy, 1)
+	r.alsoKeeps("letters", r.to, func(rule *shape.PolicyRule) { rule.Select.Paths = []string{"from-content/letters"} })
+	for _, name := range folders {
+		r.from.put(name+"/a", "new")
+		r.from.put(name+"/b", "new")
+	}
+	r.restore(shape.NewRestore{Path: "from:", Delete: true})
+	sameListing(t, listing(t, r.from.at("photos")), map[string]string{"a": "old photos"})
+	sameListing(t, listing(t, r.from.at("letters")), map[string]string{"a": "old letters"})
+	sameListing(t, listing(t, r.from.at("scratch")), map[string]string{"a": "new", "b": "new"})
+}

@@ -33,11 +33,11 @@ type RestoreOptions struct {
 	Attrs Attrs // of the directory itself; they apply unless they are zero or Paths is set
 	// Paths limits the restore to some files and directories.
 	Paths []string
-	// Delete also takes away the files there that the tree lacks, unless they are ignored.
+	// Delete also takes away the files there that the tree lacks.
 	Delete bool
 	// AddOnly replaces nothing.
 	AddOnly bool
-	Ignore  func(path string, isDir bool) bool
+	Ignore  func(path string, isDir bool) bool // reports a present path that stays as it is, with all below it
 }
 
 // plan is a restore as two states of a directory. Undoing it is the same work with the two exchanged.
@@ -81,12 +81,12 @@ func planRestore(sc *scanner, from Origin, o RestoreOptions) (*Restore, error) {
 			sc.only.add(path + suffix)
 		}
 	}
-	sc.Ignore = func(path string, isDir bool) bool { // what will be replaced must be known, so that it can be put back
-		if o.Ignore == nil || !o.Ignore(path, isDir) {
-			return false
+	left := pathSet{}
+	sc.Ignore = func(path string, isDir bool) bool {
+		if o.Ignore != nil && o.Ignore(path, isDir) {
+			left.add(path)
 		}
-		e, _ := f.lookup(wanted, path)
-		return e == nil
+		return left[path]
 	}
 	present, err := sc.run()
 	if err != nil {
@@ -99,7 +99,7 @@ func planRestore(sc *scanner, from Origin, o RestoreOptions) (*Restore, error) {
 	if r.Was.Tree, err = f.overlay(present.Corrupt, present.Tree); err != nil {
 		return nil, err
 	}
-	if wanted, err = r.planUnread(f, wanted, present.Unread); err != nil {
+	if wanted, err = r.planUnread(f, wanted, present.Unread, left); err != nil {
 		return nil, err
 	}
 	if o.AddOnly {
@@ -110,8 +110,8 @@ func planRestore(sc *scanner, from Origin, o RestoreOptions) (*Restore, error) {
 	return r, r.planTree(f, wanted, selected, o.Delete)
 }
 
-// planUnread leaves out what could not be read, but for files that are wanted: those are replaced. It returns what is still wanted.
-func (r *Restore) planUnread(f *forest, wanted Hash, unread []Problem) (Hash, error) {
+// planUnread adds to left what could not be read, but for files that are wanted: those are replaced. It returns what is wanted beside left.
+func (r *Restore) planUnread(f *forest, wanted Hash, unread []Problem, left pathSet) (Hash, error) {
 	replaced := pathSet{}
 	for _, p := range unread {
 		e, err := f.lookup(wanted, p.Path)
@@ -122,6 +122,7 @@ func (r *Restore) planUnread(f *forest, wanted Hash, unread []Problem) (Hash, er
 			replaced.add(p.Path)
 		} else {
 			r.unread.add(p)
+			left.add(p.Path)
 		}
 	}
 	files, err := f.graft("", Hash{}, wanted, replaced)
@@ -134,7 +135,7 @@ func (r *Restore) planUnread(f *forest, wanted Hash, unread []Problem) (Hash, er
 	if err != nil {
 		return Hash{}, err
 	}
-	return f.graft("", wanted, Hash{}, r.unread.paths())
+	return f.graft("", wanted, Hash{}, left)
 }
 
 // withUnknownContents gives the files of a tree a hash that nothing has, so that an undo does not take their successors away.

@@ -126,13 +126,14 @@ func TestAnUndoLeavesWhatTheRestoreDidNotTouch(t *testing.T) {
 	wantFiles(t, r.src, "locked/a", "new work", "b", "new")
 }
 
-func TestAnUndoPutsBackAnIgnoredFile(t *testing.T) {
+func TestARestoreAndItsUndoLeaveAnIgnoredFile(t *testing.T) {
 	r := newRig(t)
 	r.write(".env", "old")
 	s := r.runSafely()
 	r.write(".env", "new")
 	ignore := func(path string, _ bool) bool { return path == ".env" }
 	wantProblems(t, r.restore("1", RestoreOptions{Tree: s.Tree, Attrs: s.Attrs, Ignore: ignore}))
+	wantFiles(t, r.src, ".env", "new")
 	wantProblems(t, testkit.Must(r.source.Undo(t.Context(), "1")))
 	wantFiles(t, r.src, ".env", "new")
 }

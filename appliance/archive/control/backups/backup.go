@@ -225,6 +225,11 @@ func (b *Backup) hasSourceOf(other *Backup) bool {
 		b.Replicates == other.Replicates && b.Upstream == other.Upstream
 }
 
+// writesWith reports the backup of another policy that has the same snapshots.
+func (b *Backup) writesWith(other *Backup) bool {
+	return b.hasSourceOf(other) && b.Target == other.Target && b.TargetRoot == other.TargetRoot
+}
+
 // Load reads all backups, the oldest first.
 func (s *Service) Load(tx store.Reader) ([]*Backup, error) {
 	all, err := selectBackups(tx)

@@ -119,12 +119,46 @@ func (s *Service) partOf(ctx context.Context, c *catalog, from response, q Reque
 	if p.Root, err = s.rootFor(ctx, to, from.held, q.Root); err != nil {
 		return nil, err
 	}
-	scope := &pb.BackupScope{Ignore: folder.LitterPatterns(), BesideTorrents: from.name != ""}
-	if b := from.backup; b != nil && !b.Replicates {
-		scope = b.scope(c.backups)
-	}
-	p.Scope, err = archive.Stored(scope)
+	p.Scope, err = archive.Stored(c.scopeOf(from.held))
 	return p, err
+}
+
+// scopeOf is what a backup covers. For a replica, or one that no longer runs, that is taken from another backup of its directory.
+func (c *catalog) scopeOf(h held) *pb.BackupScope {
+	b := h.backup
+	if b == nil || b.Replicates {
+		i := slices.IndexFunc(c.backups, func(b *Backup) bool {
+			return !b.Replicates && b.From.Name == h.source.GetDaemon() && b.SourceRoot == h.source.GetRootId()
+		})
+		if i < 0 {
+			return &pb.BackupScope{Ignore: folder.LitterPatterns(), BesideTorrents: h.name != ""}
+		}
+		b = c.backups[i]
+	}
+	scope := b.scope(c.backups)
+	for _, other := range c.backups {
+		if other.writesWith(b) {
+			widen(scope, other.scope(c.backups))
+		}
+	}
+	return scope
+}
+
+// widen adds the folders of another scope to one.
+func widen(scope, other *pb.BackupScope) {
+	selects := func(s *pb.BackupScope) func(string) bool {
+		return func(pattern string) bool {
+			overlaps := func(p string) bool { return archive.Below(p, pattern) || archive.Below(pattern, p) }
+			return !archive.Below(pattern, s.Excludes...) && (len(s.Paths) == 0 || slices.ContainsFunc(s.Paths, overlaps))
+		}
+	}
+	theirs := slices.DeleteFunc(slices.Clone(other.Excludes), selects(scope))
+	scope.Excludes = append(slices.DeleteFunc(scope.Excludes, selects(other)), theirs...)
+	if len(scope.Paths) == 0 || len(other.Paths) == 0 {
+		scope.Paths = nil
+	} else {
+		scope.Paths = append(scope.Paths, other.Paths...)
+	}
 }
 
 // homeOf is the daemon to restore to.

@@ -332,7 +332,7 @@ func (r *run) expire(ctx context.Context) error {
 		return max(a, b)
 	}
 	for _, other := range r.all {
-		if other.hasSourceOf(r.Backup) && other.Target == r.Target && other.TargetRoot == r.TargetRoot {
+		if other.writesWith(r.Backup) {
 			versions, deleted = longer(versions, other.Policy.KeepVersions), longer(deleted, other.Policy.KeepDeleted)
 		}
 	}

@@ -60,13 +60,15 @@ func (r *restoring) fetch() error {
 	}
 	defer from.Close()
 	r.from = from
-	r.options = snapshot.RestoreOptions{Tree: served.State.Tree, Attrs: served.State.Attrs, Delete: r.Delete, AddOnly: r.AddOnly, Ignore: sc.ignores}
+	// The user wants an ignored path that they name. The snapshot does not say what else belongs there, so nothing is deleted.
+	isNamed := r.namesIgnored(sc)
+	r.options = snapshot.RestoreOptions{Tree: served.State.Tree, Attrs: served.State.Attrs, Delete: r.Delete && !isNamed, AddOnly: r.AddOnly}
 	if r.Path != "" {
 		r.options.Paths = []string{r.Path}
 	}
 	lost := slices.DeleteFunc(served.State.Unread, func(p snapshot.Problem) bool { return r.Path != "" && !strings.HasPrefix(p.Path, r.Path+"/") })
 	r.options.Ignore = func(name string, isDir bool) bool { // so that it does not pass for a file that did not exist then
-		return sc.ignores(name, isDir) || slices.ContainsFunc(lost, func(p snapshot.Problem) bool { return p.Path == name })
+		return !isNamed && sc.ignores(name, isDir) || slices.ContainsFunc(lost, func(p snapshot.Problem) bool { return p.Path == name })
 	}
 	if r.Step != pb.RestoreStep_RESTORE_STEP_PREVIEW {
 		r.problems.addByCause(lost)
@@ -78,6 +80,15 @@ func (r *restoring) fetch() error {
 		return r.previewBeside()
 	}
 	return r.beside()
+}
+
+func (r *restoring) namesIgnored(sc *scope) bool {
+	for name := r.Path; name != "" && name != "."; name = path.Dir(name) {
+		if st, err := r.root.Lstat(name); err == nil && sc.ignores(name, st.Mode.IsDir()) {
+			return true
+		}
+	}
+	return false
 }
 
 func (r *restoring) inPlace() error {
