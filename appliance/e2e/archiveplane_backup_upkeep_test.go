@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -155,5 +156,34 @@ func TestARestoredDatabaseRepeatsNoRestore(t *testing.T) {
 	s.equals(t, ".", later)
 	if x := r.awaitRestore(made.ID); x.State != "failed" || !strings.Contains(*x.Error, "database") {
 		t.Errorf("%+v", x)
+	}
+}
+
+func TestARestoreThatIsTriedAgainCompletesOnlyWithAllFiles(t *testing.T) {
+	r, s := backedUp(t, `mkdir notes; echo 'the first note' > notes/a; echo b > b`)
+	had := s.remember(t)
+	r.to.shell(t, `mv desk/docs/notes/a ../a`)
+	made := r.previewRestore(shape.NewRestore{Path: s.path, Beside: true})
+	s.shell(t, `rm notes/a`) // so that no run repairs the copy
+	for range 2 {
+		r.turnRestore(made.ID, "start", "failed")
+	}
+	r.to.shell(t, `mkdir -p desk/docs/.archive-control/history/found; mv ../a desk/docs/.archive-control/history/found`)
+	r.turnRestore(made.ID, "start", "completed")
+	s.shell(t, `cmp `+*made.Beside+`/notes/a `+had+`/notes/a; test ! -e `+*made.Beside+`/.archive-control`)
+}
+
+func TestARestoreIntoAnUnreadableFolderFailsEachTime(t *testing.T) {
+	r, s := backedUp(t, `mkdir notes; echo a > notes/a`)
+	s.shell(t, `rm notes/a`)
+	s.beforeFiles(func(_ string, op beneath.Op, name string) error {
+		if op == beneath.OpStat && strings.HasSuffix(name, "notes") {
+			return syscall.EACCES
+		}
+		return nil
+	})
+	made := r.previewRestore(shape.NewRestore{Path: s.path})
+	for range 2 {
+		r.turnRestore(made.ID, "start", "failed")
 	}
 }

@@ -314,11 +314,12 @@ func (s *Source) Undo(ctx context.Context, id string) ([]Problem, error) {
 	return c.restore()
 }
 
-// Extract restores into an empty directory, and leaves nothing else there.
+// Extract restores into an empty directory, and leaves nothing else there. With AddOnly, it also completes an earlier extraction.
 func Extract(ctx context.Context, from Origin, o RestoreOptions, into *beneath.Root) ([]Problem, error) {
-	if err := into.ReadDir("", func(beneath.Entry) error { return fmt.Errorf("%s is not empty", into.Dir()) }); err != nil {
+	if err := into.ReadDir("", func(beneath.Entry) error { return fmt.Errorf("%s is not empty", into.Dir()) }); err != nil && !o.AddOnly {
 		return nil, err
 	}
+	_ = into.Unlink(join(beneath.ControlDir, planFile)) // an interrupted one has left it
 	r, err := planRestore(newScanner(ctx, into, &stamps{}, ScanOptions{}), from, o)
 	if err != nil {
 		return nil, err

@@ -93,12 +93,11 @@ func (r *restoring) namesIgnored(sc *scope) bool {
 
 func (r *restoring) inPlace() error {
 	plan, err := r.plan(r.source)
-	isEmpty := r.report.Added+r.report.Replaced+r.report.Removed+r.report.Touched == 0
 	if err != nil || r.Step == pb.RestoreStep_RESTORE_STEP_PREVIEW {
 		return err
 	}
 	attempts, err := r.attempts()
-	if err != nil || isEmpty && len(attempts) > 0 {
+	if err != nil {
 		return err
 	}
 	failed, err := plan.Apply(r.ctx, r.attempt(len(attempts)))
@@ -170,12 +169,13 @@ func (r *restoring) previewBeside() error {
 	return err
 }
 
-// beside makes the new directory appear whole.
+// beside makes the new directory appear at once. Another attempt adds what that lacks.
 func (r *restoring) beside() error {
 	own := path.Join(snapshot.RestoresDir, r.RestoreId)
 	incoming := path.Join(own, besideIncoming)
-	if r.exists(own) && r.exists(r.Beside) && !r.exists(incoming) { // the response was lost
-		return nil
+	if r.exists(own) && r.exists(r.Beside) && !r.exists(incoming) {
+		r.options.AddOnly = true
+		return r.extract(r.Beside)
 	}
 	if err := r.root.RemoveAll(r.ctx, incoming); err != nil {
 		return err
@@ -183,17 +183,22 @@ func (r *restoring) beside() error {
 	if _, err := r.root.MkdirAll(incoming, 0o700); err != nil {
 		return err
 	}
-	into, err := r.root.Sub(incoming)
+	if err := r.extract(incoming); err != nil {
+		return err
+	}
+	return r.move(incoming, r.Beside)
+}
+
+func (r *restoring) extract(dir string) error {
+	into, err := r.root.Sub(dir)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = into.Close() }()
+	r.options.Ignore = nil // the patterns are about the present files
 	failed, err := snapshot.Extract(r.ctx, r.from, r.options, into)
-	if err != nil {
-		return err
-	}
 	r.problems.addByCause(failed)
-	return r.move(incoming, r.Beside)
+	return err
 }
 
 func (r *restoring) exists(name string) bool {
