@@ -187,3 +187,23 @@ func TestARestoreIntoAnUnreadableFolderFailsEachTime(t *testing.T) {
 		r.turnRestore(made.ID, "start", "failed")
 	}
 }
+
+func TestALostOldVersionSendsNoRestoreToAStaleDisk(t *testing.T) {
+	r, s, nas := withTwoDestinations(t, `echo 'the first version' > cv.txt`)
+	r.Do("POST", "/archive/policies/desk.docs-2/disable", nil, 200, nil)
+	for _, version := range []string{"second", "third"} {
+		s.shell(t, `echo `+version+` > cv.txt`)
+		r.are(verified, "at_risk")
+	}
+	nas.shell(t, `rm $(grep -rl second desk/docs/.archive-control/history)`)
+	r.Do("POST", "/copies/scrub", shape.ScrubAllRequest{Daemon: shape.UUID(nas.ID.String())}, 202, nil)
+	r.are(verified+"; the destination has lost an old version", "at_risk")
+	s.shell(t, `rm cv.txt`)
+	r.restoreDirectory(shape.NewRestore{Path: s.path + "/cv.txt"})
+	if got := s.shell(t, `cat cv.txt`); got != "third" {
+		t.Errorf("%q came back", got)
+	}
+	if made := r.previewRestore(shape.NewRestore{Path: s.path + "/cv.txt", AsOf: shape.At(nas.clock.Now())}); len(made.Warnings) != 1 {
+		t.Errorf("an older snapshot is chosen with the warnings %q", made.Warnings)
+	}
+}

@@ -65,7 +65,7 @@ func (s *Service) Plan(ctx context.Context, q Request) (*Restore, error) {
 		if len(names) > 1 && copies[0].path != "" {
 			return nil, fault.New(fault.Conflict, "%q fits several directories; name one of %s", archive.Clip(q.Path, 300), strings.Join(names, ", ")).At("path")
 		}
-		from, err := choose(name, copies)
+		from, err := choose(name, copies, !q.AsOf.IsZero())
 		if err != nil {
 			return nil, err
 		}
@@ -77,6 +77,10 @@ func (s *Service) Plan(ctx context.Context, q Request) (*Restore, error) {
 			return nil, fault.New(fault.Conflict, "several directories would go into %s:%s; restore them one by one: %s", part.To.Name, part.Root, strings.Join(names, ", "))
 		}
 		r.Parts = append(r.Parts, part)
+		if later := slices.MaxFunc(copies, byTime); byTime(later, from) > 0 {
+			r.Warnings = append(r.Warnings, fmt.Sprintf("%s has a later snapshot of %s, which may be damaged or empty; `--from %s` takes that",
+				later.daemon.Name, name, human.ShellWord(later.daemon.Name)))
+		}
 		if b := from.backup; b != nil && !b.isCurrent() && q.AsOf.IsZero() && b.Newest.Pinned == 0 && !b.BehindSince.IsZero() {
 			r.Warnings = append(r.Warnings, fmt.Sprintf("the backup of %s lacks changes that were found since %s", b.Source(), Moment(b.BehindSince)))
 		}
@@ -86,7 +90,7 @@ func (s *Service) Plan(ctx context.Context, q Request) (*Restore, error) {
 
 // choose takes the latest snapshot that any destination has, but one with known damage or without files only if there is no other.
 // While a large change waits for approval, only the user knows which side of it they want.
-func choose(name string, copies []response) (response, error) {
+func choose(name string, copies []response, isEarlier bool) (response, error) {
 	for _, r := range copies {
 		if both := r.GetSnapshots(); len(both) > 1 {
 			before, after := snapshotOf(both[0]), snapshotOf(both[1])
@@ -97,14 +101,16 @@ func choose(name string, copies []response) (response, error) {
 	}
 	rank := func(r response) int {
 		b := r.backup
-		if r.GetSnapshots()[0].GetFiles() == 0 || b != nil && b.Problems[damaged].Count+b.lostVersions().Count > 0 {
+		if r.GetSnapshots()[0].GetFiles() == 0 || b != nil && (b.Problems[damaged].Count > 0 || isEarlier && b.lostVersions().Count > 0) {
 			return 0
 		}
 		return 1
 	}
-	return slices.MaxFunc(copies, func(a, b response) int {
-		return cmp.Or(rank(a)-rank(b), a.GetSnapshots()[0].GetTakenAt().AsTime().Compare(b.GetSnapshots()[0].GetTakenAt().AsTime()))
-	}), nil
+	return slices.MaxFunc(copies, func(a, b response) int { return cmp.Or(rank(a)-rank(b), byTime(a, b)) }), nil
+}
+
+func byTime(a, b response) int {
+	return a.GetSnapshots()[0].GetTakenAt().AsTime().Compare(b.GetSnapshots()[0].GetTakenAt().AsTime())
 }
 
 func (s *Service) partOf(ctx context.Context, c *catalog, from response, q Request) (*Part, error) {
