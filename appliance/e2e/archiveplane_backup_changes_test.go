@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/transport/api/shape"
 )
@@ -330,4 +331,24 @@ func TestARestoreLeavesWhatIsNoLongerBackedUp(t *testing.T) {
 	has("app/.env:new app/main:old work/a:new work/b:new")
 	r.restoreDirectory(shape.NewRestore{Path: s.path + "/work", Delete: true})
 	has("app/.env:new app/main:old work/a:old work/b:new")
+}
+
+func TestFilesThatComeAndGoKeepNoRunGoing(t *testing.T) {
+	r, s := backedUp(t, `echo a > a`)
+	var scans atomic.Int64
+	churn := func(n int64) {
+		_ = os.Remove(fmt.Sprint(s.path, "/temp", n-1))
+		_ = os.WriteFile(fmt.Sprint(s.path, "/temp", n), fmt.Append(nil, n), 0o600)
+	}
+	churn(0)
+	s.onSend(func(_ *heldConn, e *pb.Envelope) bool {
+		if e.GetBackupResponse().GetStateSha256() != "" {
+			churn(scans.Add(1))
+		}
+		return true
+	})
+	r.Eventually("the end of a run", func() bool { return !r.onlyFolder().Running })
+	if n := scans.Load(); n == 0 || n > 10 {
+		t.Errorf("%d scans", n)
+	}
 }

@@ -18,6 +18,8 @@ import (
 const (
 	// busyPause is how soon files that were in use are tried again.
 	busyPause = 10 * time.Minute
+	// maxTakes ends a run in a directory where files come and go, since each of its transfers finds another one busy.
+	maxTakes = 3
 	// fewChanged is how many files another program may change in a copy without an alert, as a media library does.
 	fewChanged = 10
 )
@@ -122,7 +124,7 @@ func (r *run) steps(ctx context.Context) error {
 		return err
 	}
 	defer stop()
-	for hasNewBusy := true; hasNewBusy; {
+	for takes, hasNewBusy := 0, true; hasNewBusy && takes < maxTakes; takes++ {
 		if hasNewBusy, err = r.take(open, source, way); err != nil {
 			if open.Err() != nil {
 				return errClosed
@@ -291,10 +293,11 @@ func (r *run) take(ctx context.Context, source *pb.BackupSource, way passage) (h
 		p.noteBacklog()
 	})
 	for _, path := range report.GetBusy() {
-		if !slices.Contains(r.busy, path) && len(r.busy) < archive.MaxBusyPaths {
+		if !slices.Contains(r.busy, path) {
 			r.busy, hasNewBusy = append(slices.Clip(r.busy), path), true
 		}
 	}
+	r.busy = r.busy[max(0, len(r.busy)-archive.MaxBusyPaths):] // the oldest are the most likely to be gone
 	return hasNewBusy, err
 }
 
