@@ -192,3 +192,21 @@ func TestARestoreCoversAllPoliciesOfItsBackup(t *testing.T) {
 	sameListing(t, listing(t, r.from.at("letters")), map[string]string{"a": "old letters"})
 	sameListing(t, listing(t, r.from.at("scratch")), map[string]string{"a": "new", "b": "new"})
 }
+
+func TestACopyOfACopyNeverSetsADirectBackupBack(t *testing.T) {
+	r := newSharedFolderRig(t)
+	usb := r.addThird("usb")
+	r.from.put("notes/a", "first")
+	r.between(r.from, usb)
+	r.chainOver(r.to, usb, refreshing)
+	r.awaitMet(keepPolicy, 1)
+	r.awaitMet(drawerPolicy, 2)
+	r.Do("POST", keepPolicy+"/disable", nil, 200, nil)
+	r.from.put("notes/a", "second")
+	r.alsoKeeps("direct", usb, func(rule *shape.PolicyRule) { rule.Select.All = true })
+	r.has(usb, "notes/a", "second")
+	for range 2 {
+		r.Do("POST", drawerPolicy+"/dry-run", nil, 200, nil)
+	}
+	r.has(usb, "notes/a", "second")
+}

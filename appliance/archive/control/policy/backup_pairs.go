@@ -38,7 +38,10 @@ func (pl *planner) wantedBackups() (wanted wantedBackups) {
 			wanted.problems[root] = problem
 		}
 		for _, scan := range scans {
-			wanted.pairs = append(append(wanted.pairs, scan), pl.replicas(scan)...)
+			replicas, problem := pl.replicas(scan)
+			if wanted.pairs = append(append(wanted.pairs, scan), replicas...); problem != "" {
+				wanted.problems[root] = problem
+			}
 		}
 	}
 	return wanted
@@ -140,11 +143,26 @@ func (pl *planner) pairAt(root string, at Place, stored []backups.Pair) (pair ba
 	return pair, problem
 }
 
-// replicas copy the backups that the source root of a scan holds, which that scan leaves out.
-func (pl *planner) replicas(scan backups.Pair) (list []backups.Pair) {
+// replicas copy the backups that the source root of a scan holds, which that scan leaves out. None goes where its directory is backed up
+// directly: both would write one backup, and the replica would set that back.
+func (pl *planner) replicas(scan backups.Pair) (list []backups.Pair, problem string) {
 	for _, b := range pl.backups {
 		isHeld := b.Target == pl.p.Rule.Source && b.TargetRoot == scan.SourceRoot && b.Name != nil
 		if !isHeld || !backups.SelectsAll(pl.p.Rule.Selection, scan.SourceRoot) || pl.cameThrough(b.Backup, scan.Target) {
+			continue
+		}
+		first := pl.firstOf(b.Backup)
+		direct := slices.DeleteFunc(slices.Clone(pl.backups), func(d backups.Status) bool {
+			return d.Replicates || d.Policy.Source != first.Policy.Source || d.SourceRoot != first.SourceRoot ||
+				d.Target != scan.Target || d.TargetRoot != scan.TargetRoot
+		})
+		if len(direct) > 0 {
+			if !slices.ContainsFunc(direct, func(d backups.Status) bool {
+				return d.Policy.No == first.Policy.No || backups.SelectsAll(d.Policy.Selection, d.SourceRoot)
+			}) {
+				problem = fmt.Sprintf("the backup of %s is not copied to %s, because policy %s writes a part of it there; choose another root",
+					first.Source(), direct[0].Destination(), direct[0].Policy.Name)
+			}
 			continue
 		}
 		replica := scan
@@ -152,19 +170,30 @@ func (pl *planner) replicas(scan backups.Pair) (list []backups.Pair) {
 			list = append(list, replica)
 		}
 	}
-	return list
+	return list, problem
+}
+
+// wayOf has a backup, and then each one that it is a copy of.
+func (w *world) wayOf(b *backups.Backup) []*backups.Backup {
+	way := []*backups.Backup{b}
+	for {
+		i := slices.IndexFunc(w.backups, func(up backups.Status) bool {
+			return b.Replicates && up.Target == b.Policy.Source && up.TargetRoot == b.SourceRoot && up.Name != nil && *up.Name == b.Upstream
+		})
+		if i < 0 || slices.Contains(way, w.backups[i].Backup) {
+			return way
+		}
+		b = w.backups[i].Backup
+		way = append(way, b)
+	}
+}
+
+func (w *world) firstOf(b *backups.Backup) *backups.Backup {
+	way := w.wayOf(b)
+	return way[len(way)-1]
 }
 
 // cameThrough reports a daemon that a backup is of, or was copied from on its way.
 func (w *world) cameThrough(b *backups.Backup, daemon uuid.UUID) bool {
-	for range w.backups { // bounds a chain that is a circle
-		i := slices.IndexFunc(w.backups, func(up backups.Status) bool {
-			return b.Replicates && up.Target == b.Policy.Source && up.TargetRoot == b.SourceRoot && up.Name != nil && *up.Name == b.Upstream
-		})
-		if b.Policy.Source == daemon || i < 0 {
-			return b.Policy.Source == daemon
-		}
-		b = w.backups[i].Backup
-	}
-	return true
+	return slices.ContainsFunc(w.wayOf(b), func(b *backups.Backup) bool { return b.Policy.Source == daemon })
 }
