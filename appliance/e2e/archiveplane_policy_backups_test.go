@@ -210,3 +210,26 @@ func TestACopyOfACopyNeverSetsADirectBackupBack(t *testing.T) {
 	}
 	r.has(usb, "notes/a", "second")
 }
+
+func TestAFolderComesBackWithAllItsEvictions(t *testing.T) {
+	r := newFolderRig(t)
+	r.from.put("Camera/1.jpg", "one")
+	r.keeps(func(rule *shape.PolicyRule) { rule.Copies, rule.Refresh, rule.GiveUp = 1, true, &shape.PolicyGiveUp{} })
+	evicted := func() {
+		r.Eventually("the eviction", func() bool {
+			r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
+			return len(trash(t, r.from.machine)) == 1
+		})
+		r.awaitMet(keepPolicy, 1)
+	}
+	evicted()
+	r.later(8 * 24 * time.Hour)
+	r.Eventually("the purge", func() bool {
+		r.clock.By(time.Minute)
+		return len(trash(t, r.from.machine)) == 0
+	})
+	r.from.put("Camera/2.jpg", "two")
+	evicted()
+	r.restore(shape.NewRestore{Path: "Camera"})
+	sameListing(t, listing(t, r.from.at("Camera")), map[string]string{"1.jpg": "one", "2.jpg": "two"})
+}

@@ -12,12 +12,13 @@ import (
 // One goroutine uses it at a time.
 type Reader struct {
 	destination
-	w *workdir // nil until a content is needed
+	w    *workdir        // nil until a content is needed
+	made map[Hash]string // the pages that WithEvicted has made
 }
 
 // NewReader makes one. The caller must close it.
 func NewReader(root *beneath.Root, name string) *Reader {
-	return &Reader{destination: newDestination(root, name)}
+	return &Reader{destination: newDestination(root, name), made: map[Hash]string{}}
 }
 
 // Close releases the directories that it has open.
@@ -28,7 +29,14 @@ func (r *Reader) Close() {
 	r.w = nil
 }
 
-func (r *Reader) forest(ctx context.Context) *forest { return newForest(ctx, r.disk, r.treesDir) }
+func (r *Reader) forest(ctx context.Context) *forest {
+	return &forest{ctx: ctx, root: r.disk, dir: r.treesDir, made: r.made, cached: map[Hash]string{}}
+}
+
+// WithEvicted returns a record's tree with its evicted files where their paths are free. Only this Reader has that tree.
+func (r *Reader) WithEvicted(ctx context.Context, s *Snapshot) (Hash, error) {
+	return r.forest(ctx).stack(append(s.evictedTrees(), s.Tree))
+}
 
 func (r *Reader) workdir(ctx context.Context) *workdir {
 	if r.w == nil {

@@ -28,14 +28,10 @@ func NewSource(root, state *beneath.Root) *Source {
 }
 
 // Capture has the next scans copy the files that a run has found busy, so that they cannot change between scan and transfer again.
-// It reports whether any of them is new, and so whether another run would help.
-func (s *Source) Capture(problems []Problem) (isNew bool) {
-	for _, p := range problems {
-		if p.Cause == Busy && !s.busy[p.Path] {
-			s.busy[p.Path], isNew = true, true
-		}
+func (s *Source) Capture(paths ...string) {
+	for _, path := range paths {
+		s.busy[path] = true
 	}
-	return isNew
 }
 
 // ScanOptions change what a scan reads.

@@ -123,9 +123,7 @@ func (c *call) scan(q *pb.ScanSource) error {
 	}
 	defer done()
 	c.removeCaches(append(q.GetOtherBackupIds(), q.GetBackupId(), restoresCache))
-	for _, path := range q.GetBusy() {
-		source.Capture([]snapshot.Problem{{Path: path, Cause: snapshot.Busy}})
-	}
+	source.Capture(q.GetBusy()...)
 	o := snapshot.ScanOptions{Ignore: sc.ignores}
 	if q.GetScrub() != nil {
 		o.Scrub = new(c.partOf(q.GetScrub()))
@@ -189,8 +187,13 @@ func (c *call) offer(q *pb.OfferBackup) error {
 	if err := state.Tree.UnmarshalText([]byte(wanted.GetTreeSha256())); err != nil {
 		return err
 	}
+	isState := state.Tree == records[i].Tree
+	if !isState {
+		shown, _ := r.WithEvicted(c.ctx, records[i]) // if that is wanted and fails, so does the request for its first page
+		isState = state.Tree == shown
+	}
 	for _, p := range records[i].Unread { // a migrated snapshot names the versions that had expired
-		if e, err := r.Lookup(c.ctx, state.Tree, p.Path); p.Cause == snapshot.Damaged && e == nil && err == nil && state.Tree == records[i].Tree {
+		if e, err := r.Lookup(c.ctx, state.Tree, p.Path); p.Cause == snapshot.Damaged && e == nil && err == nil && isState {
 			state.Unread = append(state.Unread, p)
 		}
 	}

@@ -123,8 +123,22 @@ func (h *history) spelling(typed string) (string, error) {
 	return "", snapshot.ErrNoPath
 }
 
-// in describes a record by the tree in which it has a path, which may be one of its evictions. It is nil if there is none.
+// in describes a record by the tree in which it has a path. It is nil if there is none. A named folder is as the plain copy shows it,
+// because each of its evictions has only a part.
 func (h *history) in(record *snapshot.Snapshot, path string) (*pb.SnapshotInfo, *snapshot.Entry, error) {
+	info, e, err := h.inOneTree(record, path)
+	if e == nil || e.Kind != snapshot.Directory || path == "" || len(record.Evictions) == 0 {
+		return info, e, err
+	}
+	if tree, err := h.reader.WithEvicted(h.ctx, record); err == nil { // otherwise the readable part still restores, and runs report the rest
+		if shown, _ := h.entry(tree, path); shown != nil && shown.Kind == snapshot.Directory {
+			info.TreeSha256, e = tree.String(), shown
+		}
+	}
+	return info, e, nil
+}
+
+func (h *history) inOneTree(record *snapshot.Snapshot, path string) (*pb.SnapshotInfo, *snapshot.Entry, error) {
 	trees := []snapshot.Hash{record.Tree}
 	for _, e := range slices.Backward(record.Evictions) {
 		trees = append(trees, e.Tree)
