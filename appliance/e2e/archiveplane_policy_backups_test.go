@@ -233,3 +233,22 @@ func TestAFolderComesBackWithAllItsEvictions(t *testing.T) {
 	r.restore(shape.NewRestore{Path: "Camera"})
 	sameListing(t, listing(t, r.from.at("Camera")), map[string]string{"1.jpg": "one", "2.jpg": "two"})
 }
+
+func TestAFolderThatRefillsIsEvictedBeforeTheLastPurge(t *testing.T) {
+	r := newFolderRig(t)
+	r.keeps(func(rule *shape.PolicyRule) { rule.Copies, rule.Refresh, rule.GiveUp = 1, true, &shape.PolicyGiveUp{} })
+	for n, name := range []string{"1.jpg", "2.jpg"} {
+		r.from.put("Camera/"+name, name)
+		r.Eventually("the eviction", func() bool {
+			r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
+			return len(trash(t, r.from.machine)) == n+1
+		})
+		r.awaitMet(keepPolicy, 1)
+	}
+	r.later(8 * 24 * time.Hour)
+	r.Eventually("the purges", func() bool {
+		r.clock.By(time.Minute)
+		return len(trash(t, r.from.machine)) == 0
+	})
+	sameListing(t, listing(t, r.to.at("Camera")), map[string]string{"1.jpg": "1.jpg", "2.jpg": "2.jpg"})
+}

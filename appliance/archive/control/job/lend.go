@@ -3,6 +3,7 @@ package job
 import (
 	"fmt"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 )
 
@@ -11,12 +12,18 @@ import (
 // them back in the transaction in which the transfer releases them. They are never free in between.
 // It also lends them to the jobs that copy and evict what its folder is refilled with, since its purge is proven file by file.
 
+// OnlyReads reports a job that leaves its source as it is. The adoption of a folder verifies what a backup has added to it.
+func OnlyReads(op pb.JobOperation, r Request) bool {
+	return op == pb.JobOperation_JOB_OPERATION_TRANSFER ||
+		op == pb.JobOperation_JOB_OPERATION_ADOPT && archive.IsFolderID(r.ResourceID) && len(r.Undoes) == 0
+}
+
 // borrows reports whether the job may take a reservation over from its holder.
 func (jt *jobTx) borrows(r Reservation, holder int64) (bool, error) {
 	if shares, err := SharesFolder(jt.rtx, holder, jt.row.SourceNo, jt.row.Asked().ResourceID); shares || err != nil {
 		return shares, err
 	}
-	if jt.row.Operation != pb.JobOperation_JOB_OPERATION_TRANSFER || r.DaemonNo != jt.row.SourceNo {
+	if !OnlyReads(jt.row.Operation, jt.row.Asked()) || r.DaemonNo != jt.row.SourceNo {
 		return false, nil
 	}
 	return Lends(jt.rtx, holder, r.DaemonNo)

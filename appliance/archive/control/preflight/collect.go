@@ -184,7 +184,7 @@ func (p *collector) holder(tx store.Reader, f *Facts, o order) error {
 		if shares, err := job.SharesFolder(tx, holderNo, f.Source.Ref.No, o.request.ResourceID); shares || err != nil {
 			return shares, err
 		}
-		if f.Operation != transfer || daemonNo != f.Source.Ref.No {
+		if !job.OnlyReads(f.Operation, o.request) || daemonNo != f.Source.Ref.No {
 			return false, nil
 		}
 		return job.Lends(tx, holderNo, daemonNo)
