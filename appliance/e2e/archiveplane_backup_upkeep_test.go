@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -206,4 +207,41 @@ func TestALostOldVersionSendsNoRestoreToAStaleDisk(t *testing.T) {
 	if made := r.previewRestore(shape.NewRestore{Path: s.path + "/cv.txt", AsOf: shape.At(nas.clock.Now())}); len(made.Warnings) != 1 {
 		t.Errorf("an older snapshot is chosen with the warnings %q", made.Warnings)
 	}
+}
+
+func TestARestoreThatWaitsForItsDiskStopsNoOtherBackup(t *testing.T) {
+	r, s, nas := withTwoDestinations(t, `echo first > cv.txt`)
+	s.shell(t, `rm cv.txt; echo kept > other.txt`)
+	made := r.previewRestore(shape.NewRestore{Path: s.path + "/cv.txt", From: shape.UUID(r.to.ID.String())})
+	r.to.Stop()
+	r.Do("POST", "/archive/restores/"+made.ID+"/start", nil, 200, nil)
+	r.are(verified, "")
+	nas.shell(t, `grep -q kept desk/docs/other.txt`)
+	r.to.Start()
+	r.turnRestore(made.ID, "start", "completed")
+	s.shell(t, `grep -q first cv.txt`)
+}
+
+func TestAScrubThatKeepsFailingIsReported(t *testing.T) {
+	r, s := backedUp(t, `echo 1 > cv.txt`)
+	var isBroken atomic.Bool
+	isBroken.Store(true)
+	r.to.beforeFiles(func(_ string, _ beneath.Op, name string) error {
+		if isBroken.Load() && strings.Contains(name, "history") {
+			return syscall.ENOMEM
+		}
+		return nil
+	})
+	r.daysPass(82, s, r.to)
+	r.Eventually("the failure", func() bool {
+		r.passes(5 * time.Second)
+		return strings.Contains(r.onlyFolder().Reason, "cannot be read back")
+	})
+	alerts := r.catchAll()
+	if m := r.tells(alerts, "desk:/docs"); !strings.Contains(m.text, "cannot be read back") {
+		t.Errorf("the alert is %q", m.text)
+	}
+	isBroken.Store(false)
+	r.passes(20 * time.Minute)
+	r.are(verified)
 }

@@ -47,7 +47,7 @@ func TestFilesEvictedByHandBeforeTheUpgradeAreChecked(t *testing.T) {
 	r.Eventually("the new file", func() bool {
 		r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
 		_, err := os.Stat(r.to.at("camera/next.jpg"))
-		return err == nil
+		return err == nil && r.Count(`SELECT count(*) FROM archive_jobs WHERE ended_at IS NULL`) == 0
 	})
 	must(t, os.Remove(r.to.at("camera/late.jpg")))
 	r.plans("camera unmet: its source was evicted, and the copy at to lacks 1 file (camera/late.jpg)", "camera met")

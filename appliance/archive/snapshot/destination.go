@@ -26,9 +26,6 @@ func Dir(name string) string {
 // HistoryDir has the contents that the plain copy does not show, each under the time of a snapshot and its path in that.
 func HistoryDir(name string) string { return areaDir(name, "history") }
 
-// SetAsideDir has what other programs have written into the plain copy, and what has rotted there. Nothing expires from it.
-func SetAsideDir(name string) string { return areaDir(name, "set-aside") }
-
 func areaDir(name, area string) string {
 	if name == "" {
 		return join(beneath.ControlDir, area)
@@ -76,7 +73,7 @@ type destination struct {
 func newDestination(root *beneath.Root, name string) destination {
 	dir := Dir(name)
 	return destination{disk: root, name: name, recordsDir: dir + "/snapshots", treesDir: dir + "/trees", incomingDir: dir + "/incoming",
-		historyDir: HistoryDir(name), setAsideDir: SetAsideDir(name), stampsFile: dir + "/stamps", lockFile: dir + "/lock",
+		historyDir: HistoryDir(name), setAsideDir: areaDir(name, "set-aside"), stampsFile: dir + "/stamps", lockFile: dir + "/lock",
 		claimsFile: dir + "/claims", leavingDir: dir + "/leaving"}
 }
 

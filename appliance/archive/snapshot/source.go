@@ -57,7 +57,6 @@ type State struct {
 // Scan is a State, and the Origin of its trees and contents.
 type Scan struct {
 	State
-
 	source   *Source
 	pages    map[Hash]string
 	captured map[string]Hash // by path

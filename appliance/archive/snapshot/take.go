@@ -21,7 +21,7 @@ type Result struct {
 	Damaged, DamagedEvicted []Problem
 	// NotShown is what is backed up, but could not be put into the plain copy.
 	NotShown []Problem
-	// SetAside has the paths at which another program had changed the plain copy. What it wrote is in SetAsideDir.
+	// SetAside has the paths at which another program had changed the plain copy. What it wrote is kept, and never expires.
 	SetAside []string
 	// HistoryDamage is the first tree or record that the run had to pass over; nil if there was none.
 	HistoryDamage error

@@ -106,8 +106,9 @@ type Progress struct {
 	VerifiedAt       time.Time `json:"verified_at,omitzero"`
 	SourceVerifiedAt time.Time `json:"source_verified_at,omitzero"`
 	// Scrub and SourceScrub are how far the next such readings are.
-	Scrub       Pass `json:"scrub,omitzero"`
-	SourceScrub Pass `json:"source_scrub,omitzero"`
+	Scrub        Pass    `json:"scrub,omitzero"`
+	SourceScrub  Pass    `json:"source_scrub,omitzero"`
+	ScrubFailure Failure `json:"scrub_failure,omitzero"`
 	// Consulted are the other backups that the last repair could fetch from.
 	Consulted   []int64 `json:"consulted,omitempty"`
 	ScrubWanted bool    `json:"scrub_wanted,omitempty"`
@@ -224,6 +225,8 @@ func (b *Backup) hasSourceOf(other *Backup) bool {
 	return b.No != other.No && b.Policy.Source == other.Policy.Source && b.SourceRoot == other.SourceRoot &&
 		b.Replicates == other.Replicates && b.Upstream == other.Upstream
 }
+
+func (b *Backup) sourceAt() rootAt { return rootAt{b.From.No, b.SourceRoot} }
 
 // writesWith reports the backup of another policy that has the same snapshots.
 func (b *Backup) writesWith(other *Backup) bool {

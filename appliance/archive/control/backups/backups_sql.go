@@ -84,14 +84,15 @@ type evictions struct {
 	through int64
 }
 
-func selectLastJob(tx store.Reader) (no int64, err error) {
-	err = tx.QueryRow(`SELECT coalesce(max(job_no), 0) FROM archive_jobs`).Scan(&no)
+// selectLastJob is that of those which were created before a time.
+func selectLastJob(tx store.Reader, before time.Time) (no int64, err error) {
+	err = tx.QueryRow(`SELECT coalesce(max(job_no), 0) FROM archive_jobs WHERE created_at < ?`, before).Scan(&no)
 	return no, err
 }
 
 // selectEvictions reads those that a backup's destination has not been told of.
 func selectEvictions(tx store.Reader, b *Backup) (e evictions, err error) {
-	if e.through, err = selectLastJob(tx); err != nil {
+	if err := tx.QueryRow(`SELECT coalesce(max(job_no), 0) FROM archive_jobs`).Scan(&e.through); err != nil {
 		return e, err
 	}
 	err = store.Each(tx, func(row *store.Row) error {

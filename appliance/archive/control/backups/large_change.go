@@ -37,11 +37,12 @@ func (p *Progress) noteLargeChange(rows []Snapshot, pinned int64, limit int) {
 		first--
 	}
 	var later []Step
-	for i := first; i < len(rows); i++ {
+	for i, isHeld := first, false; i < len(rows); i++ {
 		isLarge := snapshot.IsLarge(rows[i].Lost, rows[i-1].Files, rows[i].Files == 0, limit)
 		switch {
-		case i <= at+1:
-			p.Changes = append(p.Changes, stepOf(i))
+		case rows[i].Lost == 0:
+		case !isHeld:
+			p.Changes, isHeld = append(p.Changes, stepOf(i)), i > at
 		case isLarge:
 			p.LaterChanges++
 			fallthrough

@@ -129,11 +129,6 @@ func (p *Part) Sentences() (list []string, isWhole bool) {
 	return list, isWhole
 }
 
-// isWriting reports whether it has begun to change a root, and has not ended.
-func (r *Restore) isWriting(daemon uuid.UUID, root string) bool {
-	return r.State != Previewing && slices.ContainsFunc(r.Parts, func(p *Part) bool { return p.To.ID == daemon && p.Root == root && p.Reached != r.State })
-}
-
 // Preview stores a planned restore, and has its daemons work out what it would change.
 func (s *Service) Preview(ctx context.Context, r *Restore, by string) error {
 	return s.o.Store.Update(ctx, "archive.restore", func(tx *store.Tx) error {
@@ -272,8 +267,18 @@ func (s *Service) restorePart(ctx context.Context, r *Restore, p *Part, from, to
 		defer end()
 		q.Origin = origin
 	}
+	if r.State != Previewing {
+		s.noteWriting(r.ID, rootAt{to.No, p.Root})
+		defer s.noteWriting(r.ID, rootAt{})
+	}
 	response, err := s.call(ctx, place{daemon: to, root: p.Root}, &pb.BackupRequest{Operation: &pb.BackupRequest_Restore{Restore: q}})
 	return response.GetRestore(), err
+}
+
+// noteWriting holds up the backups of a root. A restore that waits for a disk does not, since that may take weeks.
+func (s *Service) noteWriting(restore uuid.UUID, root rootAt) {
+	s.withWorker(restore, func(w *worker) { w.writes = root })
+	s.changed()
 }
 
 // noteStep stores how the step of a part has gone, unless a user has turned the restore meanwhile.

@@ -161,10 +161,16 @@ func (r *run) prepare(ctx context.Context) (source *pb.BackupSource, err error) 
 	if r.Policy.Directories != nil {
 		name = ""
 	}
-	exists := slices.ContainsFunc(stored, func(s *pb.StoredBackup) bool { return s.GetName() == name })
+	var all []Snapshot
+	if slices.ContainsFunc(stored, func(s *pb.StoredBackup) bool { return s.GetName() == name }) {
+		if all, err = r.listSnapshots(ctx, place{r.To, r.TargetRoot, name}); err != nil {
+			return nil, err
+		}
+	}
 	return source, r.update(ctx, r.Backup, func(tx *store.Tx, p *Progress) (err error) {
-		if p.Name = &name; exists { // it has the earlier evictions from its migration; a new one may adopt their files
-			p.EvictedThrough, err = selectLastJob(tx)
+		// It knows the evictions up to its last snapshot. The day is for a long run, and for another clock.
+		if p.Name = &name; len(all) > 0 {
+			p.EvictedThrough, err = selectLastJob(tx, all[len(all)-1].At.Add(-day))
 		}
 		return err
 	})

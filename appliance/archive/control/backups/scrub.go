@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/hours"
 	"signalbox/store"
 )
@@ -64,7 +65,16 @@ func (s *Service) driveScrub(b *Backup, w *worker, all []*Backup) time.Time {
 		return time.Time{}
 	}
 	own := new(*b)
-	return s.start(&w.scrub, due, within, b.To, b.To, func(ctx context.Context) error { return s.scrub(ctx, own, all) })
+	return s.start(&w.scrub, due, within, b.To, b.To, func(ctx context.Context) error {
+		err := s.scrub(ctx, own, all)
+		if err == nil || ctx.Err() != nil {
+			return err
+		}
+		return cmp.Or(s.update(ctx, own, func(_ *store.Tx, p *Progress) error {
+			p.ScrubFailure = Failure{Count: p.ScrubFailure.Count + 1, Message: fault.Message(err)}
+			return nil
+		}), err)
+	})
 }
 
 // scrub reads the next part. It only reads, so that runs go on meanwhile, unless it finds something to repair.
@@ -86,7 +96,7 @@ func (s *Service) scrub(ctx context.Context, b *Backup, all []*Backup) error {
 	}
 	found := problemsOf(r.GetReport().GetProblems())
 	return s.update(ctx, b, func(_ *store.Tx, p *Progress) error {
-		if p.Scrub.Next != q.Part.From { // a user has asked for a new one
+		if p.ScrubFailure = (Failure{}); p.Scrub.Next != q.Part.From { // a user has asked for a new one
 			return nil
 		}
 		if !p.Scrub.Began.IsZero() { // a destination counts as consulted only if it was there for every part

@@ -62,8 +62,9 @@ func New(o Options) *Service {
 // worker is what this process does about a backup or a restore. The service's lock guards it.
 type worker struct {
 	run, scrub, check task
-	wanted            bool // a user waits for a run that begins after their request
-	scrubsSource      bool // its scan does, slowly
+	wanted            bool   // a user waits for a run that begins after their request
+	scrubsSource      bool   // its scan does, slowly
+	writes            rootAt // of a restore: the root that it is changing now
 	// The destination has shown on the connection checked that it has its snapshots, and on ran has last compared its plain copy.
 	checked, ran *line
 	busy         []string // paths to capture
@@ -143,7 +144,7 @@ func (s *Service) turn(ctx context.Context) (next time.Time, err error) {
 		w := s.workerOf(b.ID)
 		next = batch.Earlier(next, s.driveCheck(b, w))
 		// A scan would record a directory that is half restored.
-		if slices.ContainsFunc(restores, func(r *Restore) bool { return r.isWriting(b.From.ID, b.SourceRoot) }) {
+		if slices.ContainsFunc(restores, func(r *Restore) bool { return s.workerOf(r.ID).writes == b.sourceAt() }) {
 			w.run.stop()
 			continue
 		}

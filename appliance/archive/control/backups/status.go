@@ -79,6 +79,7 @@ type Activity map[uuid.UUID]activity
 type activity struct {
 	isRunning bool
 	checked   *line
+	writes    rootAt
 }
 
 // Activity must be read before the transaction of StatusesIn begins, so that a run which has ended is also stored.
@@ -87,7 +88,7 @@ func (s *Service) Activity() Activity {
 	defer s.mu.Unlock()
 	all := Activity{}
 	for id, w := range s.workers {
-		all[id] = activity{s.ctx != nil && (w.wanted || w.run.cancel != nil), w.checked}
+		all[id] = activity{s.ctx != nil && (w.wanted || w.run.cancel != nil), w.checked, w.writes}
 	}
 	return all
 }
@@ -98,13 +99,14 @@ func (s *Service) StatusesIn(tx store.Reader, activity Activity) ([]Status, erro
 	if err != nil || len(all) == 0 {
 		return nil, err
 	}
-	restores, err := loadOpenRestores(tx)
 	list := make([]Status, len(all))
 	for i := 0; i < len(all) && err == nil; i++ {
 		b := all[i]
 		j := &judge{Service: s, Backup: b, all: all, now: tx.Now(), activity: activity[b.ID]}
-		if i := slices.IndexFunc(restores, func(r *Restore) bool { return r.isWriting(b.From.ID, b.SourceRoot) }); i >= 0 {
-			j.restore = restores[i]
+		for id, a := range activity {
+			if a.writes == b.sourceAt() {
+				j.restore = id
+			}
 		}
 		j.sharing, _, err = copies.SameDisk(tx, copies.DaemonRoot{Daemon: b.From.ID, Root: b.SourceRoot}, copies.DaemonRoot{Daemon: b.Target, Root: b.TargetRoot})
 		list[i] = j.status()
@@ -120,7 +122,7 @@ type judge struct {
 	all      []*Backup
 	now      time.Time
 	sharing  copies.Sharing
-	restore  *Restore // that writes into the source
+	restore  uuid.UUID // that writes into the source
 	findings []Finding
 }
 
@@ -263,6 +265,9 @@ func (j *judge) damage() {
 		j.add(AtRisk, Blocked, restoreCommand(path.Join(j.Source(), p.First[0])), "%s has other bytes in the directory although nothing wrote it, so its "+
 			"disk may be failing; the backup keeps both versions, and restores the earlier", p)
 	}
+	if f := j.ScrubFailure; f.Count >= patientTries && j.isReady(j.To) {
+		j.add(AtRisk, Failed, "", "the copy cannot be read back: %s", f.Message)
+	}
 	forget := j.policyCommand("forget")
 	if p := j.lostVersions(); p.Count > j.Dismissed[versionLost] {
 		j.add("", Changed, forget, "the destination has lost an old version of %s%s", p, p.because()).Forgettable = true
@@ -283,8 +288,8 @@ func (j *judge) pending() {
 	}
 	away := j.To.Away
 	switch {
-	case j.restore != nil:
-		j.add(Waiting, "", "", "restore %s writes into the directory", human.ShortID(j.restore.ID.String()))
+	case j.restore != uuid.Nil:
+		j.add(Waiting, "", "", "restore %s writes into the directory", human.ShortID(j.restore.String()))
 	case j.isCurrent() && j.To.Online && !j.isReady(j.To):
 		j.add(Waiting, "", "", "the daemon of %s is not connected", j.Destination())
 	case j.isCurrent() && j.To.Online && j.checked != j.lineTo(j.To):
