@@ -19,7 +19,7 @@ func evictedByHand(t *testing.T, files ...string) folderRig {
 	if len(files) > 0 {
 		request["files"] = files
 	}
-	r.await(r.startJob(r.preview(r.evict(mirrorRig(r).lastJob(), "Camera", request))).ID, "completed")
+	r.await(r.startJob(r.preview(r.evict(r.lastJob(), "Camera", request))).ID, "completed")
 	return r
 }
 

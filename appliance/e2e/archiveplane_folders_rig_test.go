@@ -189,3 +189,30 @@ func (r folderRig) awaitMet(policy string, rows int) {
 		return plan.Counts["met"] == rows && len(plan.Items) == rows
 	})
 }
+
+// evictFirst evicts and purges the folder that was copied first, or the named files of it.
+func (r folderRig) evictFirst(name string, files ...string) {
+	var jobs shape.Page[shape.Job]
+	r.Do("GET", "/jobs?state=completed&operation=transfer", nil, 200, &jobs)
+	request := fields{"policies": fields{"trash_retention_seconds": 0}}
+	if len(files) > 0 {
+		request["files"] = files
+	}
+	r.await(r.startJob(r.preview(r.evict(jobs.Items[len(jobs.Items)-1].ID, name, request))).ID, "completed")
+	r.rest()
+}
+
+// whileStopped lets no listing see half of a change at the source.
+func (r folderRig) whileStopped(change func()) {
+	r.rest()
+	r.from.Stop()
+	change()
+	r.from.Start()
+	r.online(r.from.machine)
+}
+
+func (r *safeRig) lastJob() string {
+	var jobs shape.Page[shape.Job]
+	r.Do("GET", "/jobs?state=completed", nil, 200, &jobs)
+	return jobs.Items[0].ID
+}

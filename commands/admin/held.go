@@ -24,8 +24,7 @@ func NewHeldCommand(opts *cli.Options) *cobra.Command {
 		Long: `List, run or skip the work that is held after a restore.
 
 A restored server does not know what happened after its backup. Scheduled runs, open commands, retries, evictions and purges that
-came due before its start may have run already, so it holds them until you decide. Files that a source lacks may have been
-evicted, so their removal from the copies is held too, as is the expiry of their old versions. Held work does not expire.
+came due before its start may have run already, so it holds them until you decide. Held work does not expire.
 
 These commands cover all projects and the archive, unless you give --project.`,
 		Example: `  signalbox held list
@@ -36,14 +35,13 @@ These commands cover all projects and the archive, unless you give --project.`,
 		newHeldDecideCommand(opts, "run", "Run held work that has not happened yet",
 			"Start the workers first: a command that no agent takes times out as usual."),
 		newHeldDecideCommand(opts, "skip", "Skip held work that has happened already, or is not wanted",
-			"Skipping a purge puts back what is still in the trash. A policy leaves a skipped eviction out until `policies retry`.\n"+
-				"Skipping a removal keeps the files at their copies, as evicted."))
+			"Skipping a purge puts back what is still in the trash. A policy leaves a skipped eviction out until `policies retry`."))
 	return cmd
 }
 
 // heldKindFlag adds --kind.
 func heldKindFlag(cmd *cobra.Command, kind *string) {
-	kinds := []string{"scheduled_run", "command", "bulk_retry", "rule_run", "eviction", "purge", "removal"}
+	kinds := []string{"scheduled_run", "command", "bulk_retry", "rule_run", "eviction", "purge"}
 	cmd.Flags().Var(&cli.OneOf{Into: kind, Words: kinds}, "kind", "only this kind: "+strings.Join(kinds, ", "))
 }
 

@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -215,16 +216,14 @@ func TestFoldersThatANewMachineHasMadeAreRestoredToo(t *testing.T) {
 		})
 	}
 	add := "signalbox folders add " + mail + " --machine desk --separate-disks --to " + usb
-	old := []string{"cur/1", "cur/2", "new/3", "index"}
+	old := []string{"new/3", "index"}
+	for i := range 10 {
+		old = append(old, fmt.Sprint("cur/old", i))
+	}
 	fill(old...)
 	desk := m.add()
 	m.run(desk, add+" --data-dir "+server.dir, "is being backed up")
 	listed(desk, "safe as of")
-	testkit.Eventually(t, "the record of the origins", func() bool {
-		listed(desk, "safe as of")
-		origins, _ := os.ReadFile(usb + "/desk/mail/.archive-control/origins.json")
-		return bytes.Count(origins, []byte(`"path"`)) == 4
-	})
 
 	m.stopDaemons(desk)
 	server.stop()
@@ -235,8 +234,10 @@ func TestFoldersThatANewMachineHasMadeAreRestoredToo(t *testing.T) {
 	desk = m.add()
 	m.run(desk, add+" --take-over --data-dir "+server.dir, "is being backed up")
 	listed(desk, "waits for your approval")
-	said, err := m.on(desk, "signalbox versions restore desk:"+mail+" --yes --watch --data-dir "+server.dir).CombinedOutput()
-	if err != nil || !bytes.Contains(said, []byte("finished")) || bytes.Contains(said, []byte("left out")) {
+	restore := "signalbox versions restore desk:" + mail + " --yes --watch --data-dir " + server.dir + " "
+	before := regexp.MustCompile(`--as-of \S+`).FindString(m.run(desk, restore, "say which state"))
+	said, err := m.on(desk, restore+before).CombinedOutput()
+	if err != nil || !bytes.Contains(said, []byte("completed")) {
 		t.Fatalf("the restore: %v\n%s", err, said)
 	}
 	for _, name := range append(old, "cur/4") {

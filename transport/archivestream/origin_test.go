@@ -108,7 +108,7 @@ func TestABackupAndItsRestoreOutlastCutStreams(t *testing.T) {
 		r.write(fmt.Sprintf("%d/%d", i%70, i), i)
 	}
 	result, err := r.take(t.Context(), r.scan(), "run")
-	if err != nil || !result.Safe() {
+	if err != nil || len(result.Unread)+len(result.Damaged) > 0 {
 		t.Fatalf("%+v, %v", result, err)
 	}
 	r.wantCopyIn(r.dst)

@@ -89,10 +89,6 @@ func heldEffects(items []shape.HeldItem, verb string) []string {
 	}
 	text := []string{"Skipped work does not run, even if it has not run before."}
 	switch {
-	case verb == "run" && has("removal"):
-		return []string{"Work that has run since the backup runs a second time.",
-			"Files that may have been evicted count as deleted, and refreshes remove them from their copies.",
-			"Old versions that may be the last copy of such files expire."}
 	case verb == "run" && (has("eviction") || has("purge")):
 		return []string{"Work that has run since the backup runs a second time.", "Evictions and purges remove content, after the usual checks."}
 	case verb == "run":

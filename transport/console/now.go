@@ -275,8 +275,6 @@ func (v *visit) leadElsewhere(l *concernLine) {
 	case of == "message":
 		l.leadTo("See why", query(v.url("messages", l.ID), "agent", l.Name))
 	case !v.may(http.MethodGet, "/jobs"): // knows of the archive only through the status
-	case l.Reason == "old_versions":
-		l.leadTo("View copies", query(v.url("copies"), "daemon", l.ID))
 	case l.Condition == condition.CopyCorrupt.Name:
 		l.leadTo("View copies", query(v.url("copies"), "verdict", "rotten", "daemon", l.ID))
 	case l.Condition == condition.ContentLost.Name:

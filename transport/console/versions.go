@@ -24,14 +24,15 @@ func versionsPage(v *visit) (*page, error) {
 	if l.Path == "" {
 		return p, nil
 	}
+	p.CLI = cli("versions", "list", l.Path)
 	var found shape.VersionPage
 	err := v.get(apiQuery("/archive/versions", shape.VersionsQuery{Path: l.Path, Cursor: shape.IndexCursor(v.value("cursor")), Limit: pageRows}), &found)
 	if field, why := fault.FieldOf(err); field == "path" {
-		p.Lead, l.Path = sentence("the path "+why), ""
+		p.Lead, l.Path = sentence(why), ""
 		return p, nil
 	}
 	l.Rows, l.Unasked = pageUpTo(v, found.Items, found.NextCursor), found.Unasked
-	p.Lead, p.CLI = count(found.Total, "old version")+", "+size(found.TotalBytes)+".", cli("versions", "list", l.Path)
+	p.Lead = count(found.Total, "old version") + ", " + size(found.TotalBytes) + "."
 	p.Lead += " The latest backup is not listed, and can be restored too."
 	p.Actions = v.ifOperates(action{Label: "Restore all…", Tone: "primary", URL: query(v.url("versions", "restore"), "path", l.Path)})
 	return p, err
