@@ -252,3 +252,28 @@ func TestAFolderThatRefillsIsEvictedBeforeTheLastPurge(t *testing.T) {
 	})
 	sameListing(t, listing(t, r.to.at("Camera")), map[string]string{"1.jpg": "1.jpg", "2.jpg": "2.jpg"})
 }
+
+func TestTwoChainsNeverWriteOneBackup(t *testing.T) {
+	r := newSharedFolderRig(t)
+	attic, usb := r.addThird("attic"), r.addThird("usb")
+	r.from.put("notes/a", "first")
+	r.between(r.from, attic)
+	r.between(attic, usb)
+	r.chainOver(r.to, usb, refreshing)
+	r.awaitMet(keepPolicy, 1)
+	r.awaitMet(drawerPolicy, 2)
+	r.enablePolicy("side", r.from.machine, attic.machine, fields{"refresh": true})
+	r.awaitMet("/archive/policies/side", 1)
+	r.enablePolicy("second", attic.machine, usb.machine, fields{"refresh": true})
+	r.Eventually("the second chain to be blocked", func() bool {
+		var plan shape.PolicyPlan
+		r.Do("POST", "/archive/policies/second/dry-run", nil, 200, &plan)
+		return slices.ContainsFunc(plan.Items, func(d shape.PolicyDecision) bool {
+			return d.Verdict == "unmet" && strings.Contains(d.Why, "policy drawer writes it there too")
+		})
+	})
+	if n := r.Count(`SELECT count(*) FROM archive_backups WHERE upstream IS NOT NULL`); n != 1 {
+		t.Errorf("%d replicas", n)
+	}
+	r.awaitMet(drawerPolicy, 2)
+}

@@ -144,7 +144,7 @@ func (pl *planner) pairAt(root string, at Place, stored []backups.Pair) (pair ba
 }
 
 // replicas copy the backups that the source root of a scan holds, which that scan leaves out. None goes where its directory is backed up
-// directly: both would write one backup, and the replica would set that back.
+// directly, or by an older policy over another daemon: both would write one backup, and set each other back.
 func (pl *planner) replicas(scan backups.Pair) (list []backups.Pair, problem string) {
 	for _, b := range pl.backups {
 		isHeld := b.Target == pl.p.Rule.Source && b.TargetRoot == scan.SourceRoot && b.Name != nil
@@ -152,16 +152,17 @@ func (pl *planner) replicas(scan backups.Pair) (list []backups.Pair, problem str
 			continue
 		}
 		first := pl.firstOf(b.Backup)
-		direct := slices.DeleteFunc(slices.Clone(pl.backups), func(d backups.Status) bool {
-			return d.Replicates || d.Policy.Source != first.Policy.Source || d.SourceRoot != first.SourceRoot ||
-				d.Target != scan.Target || d.TargetRoot != scan.TargetRoot
+		rivals := slices.DeleteFunc(slices.Clone(pl.backups), func(d backups.Status) bool {
+			theirs := pl.firstOf(d.Backup)
+			return theirs.Policy.Source != first.Policy.Source || theirs.SourceRoot != first.SourceRoot || d.Target != scan.Target ||
+				d.TargetRoot != scan.TargetRoot || d.Replicates && (d.Policy.Source == pl.p.Rule.Source || d.Policy.No > pl.p.No)
 		})
-		if len(direct) > 0 {
-			if !slices.ContainsFunc(direct, func(d backups.Status) bool {
-				return d.Policy.No == first.Policy.No || backups.SelectsAll(d.Policy.Selection, d.SourceRoot)
+		if len(rivals) > 0 {
+			if !slices.ContainsFunc(rivals, func(d backups.Status) bool {
+				return !d.Replicates && (d.Policy.No == first.Policy.No || backups.SelectsAll(d.Policy.Selection, d.SourceRoot))
 			}) {
-				problem = fmt.Sprintf("the backup of %s is not copied to %s, because policy %s writes a part of it there; choose another root",
-					first.Source(), direct[0].Destination(), direct[0].Policy.Name)
+				problem = fmt.Sprintf("the backup of %s is not copied to %s, because policy %s writes it there too; choose another root",
+					first.Source(), rivals[0].Destination(), rivals[0].Policy.Name)
 			}
 			continue
 		}
