@@ -3,7 +3,7 @@ package validtest
 import pb "signalbox/appliance/archive/archivepb"
 
 func snapshotInfo() *pb.SnapshotInfo {
-	return &pb.SnapshotInfo{Number: 9, TakenAt: at(20), Files: 3, Bytes: 4096, Pinned: 7, TreeSha256: Hash(31)}
+	return &pb.SnapshotInfo{Number: 9, TakenAt: at(20), Files: 3, Bytes: 4096, Pinned: 7, TreeSha256: Hash(31), LostFiles: 2}
 }
 
 func backupSource() *pb.BackupSource {
