@@ -11,7 +11,7 @@ import (
 )
 
 // budget leaves room within 256 MiB for the program's code and for SQLite, which Go does not count.
-const budget = 230 << 20
+const budget = 208 << 20
 
 var state struct {
 	sync.Mutex
