@@ -2,7 +2,6 @@ package archiveconn
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 
 	pb "signalbox/appliance/archive/archivepb"
@@ -51,10 +50,7 @@ func (v *Server) register(ctx context.Context, s *session.Session, place *pendin
 	f, violation := frame.Decode(data, frame.Options{From: frame.FromClient})
 	if violation != nil {
 		v.svc.Metrics.violation(violation.Check)
-		var e envelope
-		if violation.Check > 3 { // it is one JSON object at least
-			e.id = peek(data)
-		}
+		e := envelope{id: peeked{violation.EnvelopeID, violation.ClientID}}
 		clear(data)
 		return nil, v.reject(s, e, &registry.Refusal{Detail: valid.Detail(violation.Code, violation.Error())})
 	}
@@ -149,26 +145,5 @@ func (v *Server) reject(s *session.Session, to envelope, f *registry.Refusal) er
 	return e
 }
 
-// peeked are the two ids that an answer needs, empty unless both are valid.
+// peeked are the two IDs that an answer needs; one that is not known is empty.
 type peeked struct{ envelope, client string }
-
-// peek reads the ids of a frame that failed a check. Whatever else is in it, the token for one, is not looked at.
-func peek(data []byte) peeked {
-	top := map[string]json.RawMessage{}
-	if json.Unmarshal(data, &top) != nil {
-		return peeked{}
-	}
-	id := func(keys ...string) (text string) {
-		for _, key := range keys {
-			if raw, ok := top[key]; ok && json.Unmarshal(raw, &text) != nil {
-				return ""
-			}
-		}
-		return text
-	}
-	p := peeked{id("envelopeId", "envelope_id"), id("clientId", "client_id")}
-	if !valid.IsUUID(p.envelope) || !valid.IsUUID(p.client) {
-		return peeked{}
-	}
-	return p
-}

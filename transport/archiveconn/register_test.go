@@ -135,7 +135,7 @@ func TestFirstMessage(t *testing.T) {
 		"an unknown field":   {txt, registration(swap(`"clientName":"nas"`, `"clientName":"nas","novelty":1`)), violation, 4400},
 		"an unknown enum":    {txt, registration(swap(`CLIENT_ROLE_SOURCE_AND_TARGET`, `CLIENT_ROLE_JUDGE`)), violation, 4400},
 		"an unknown payload": {txt, registration(swap(`"registerRequest"`, `"registerWish"`)), violation, 4400},
-		"two payloads":       {txt, registration(swap(`"registerRequest"`, `"heartbeat":null,"registerRequest"`)), violation, 4400},
+		"two payloads":       {txt, registration(swap(`"registerRequest"`, `"heartbeat":{},"registerRequest"`)), violation, 4400},
 		"no payload":         {txt, message(), violation, 4400},
 		"a heartbeat":        {txt, message(heartbeat(1)), violation, 4400},
 		"a payload of control": {txt, message(func(e *pb.Envelope) {

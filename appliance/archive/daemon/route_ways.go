@@ -110,7 +110,7 @@ func (k *withWays) tryWays(ctx context.Context, p RouteProbe, result *pb.ProbeRe
 		w := &pb.WayResult{Way: way, Works: got[i].err == nil, Worked: got[i].err == nil || before[i].GetWorked()}
 		switch {
 		case !w.Works:
-			w.Reason = archive.Clip(backend.Detail(got[i].err).GetMessage(), valid.MaxReasonBytes)
+			w.Reason = archive.Clip(backend.Detail(got[i].err).GetMessage(), valid.MaxDetailValue)
 			reasons = append(reasons, archive.WayText(way)+": "+archive.Clip(w.Reason, 160))
 		case result.NonceSeen == "" && nonceIn(p.Route, got[i].text) == p.Nonce:
 			seen(result, p.Route, got[i].text)

@@ -53,7 +53,7 @@ func TestListingFollowsTheClient(t *testing.T) {
 		tree := r.tree(s)
 		got.Resource.ClientId, tree.Header.Resource.ClientId = "0b9d2a52-6f0c-4c1e-9d5e-0a1b2c3d4e5f", "0b9d2a52-6f0c-4c1e-9d5e-0a1b2c3d4e5f"
 		tree.Header.Files = append(tree.Header.Files, tree.Files.Entry(0), tree.Files.Entry(1), tree.Files.Entry(2), tree.Others.Entry(0), tree.Others.Entry(1))
-		must(t, valid.ResourceSummary(got), valid.ContentTree(tree.Header))
+		must(t, valid.Message(got), valid.Message(tree.Header))
 		if now := r.list(); now.Token != stopped.Token || now.Resources[0].ContentRevision != tree.Header.ContentRevision {
 			t.Errorf("after a preview: %v", now)
 		}

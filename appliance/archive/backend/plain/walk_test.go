@@ -38,7 +38,7 @@ func entriesOf(t *testing.T, tree *backend.Tree) map[string]*archivepb.FileEntry
 	for _, list := range []backend.FileList{tree.Files, tree.Others} {
 		for i := range list.Len() {
 			e := list.Entry(i)
-			if err := valid.FileEntry(e); err != nil || int(e.Index) != len(out) || out[e.Path] != nil {
+			if err := valid.Message(e); err != nil || int(e.Index) != len(out) || out[e.Path] != nil {
 				t.Fatalf("entry %d: %v: %v", len(out), e, err)
 			}
 			out[e.Path] = e

@@ -168,7 +168,7 @@ func TestTransferOfAPlainTree(t *testing.T) {
 				t.Errorf("the job is not the previewed one: %+v", o)
 			}
 			v.Draft.JobId, v.Draft.CreatedAt = v.ID.String(), timestamppb.New(begin)
-			if err := valid.JobDefinition(v.Draft); err != nil {
+			if err := valid.Message(v.Draft); err != nil {
 				t.Error(err)
 			}
 		})

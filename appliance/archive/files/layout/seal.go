@@ -51,7 +51,7 @@ func WriteMarker(root *beneath.Root, m *pb.TransferManifest, w Written, now time
 		PayloadLogicalBytes: m.GetTotals().GetPayloadLogicalBytes(),
 		WrittenAt:           timestamppb.New(now),
 	}
-	if err := valid.ReadyMarker(marker); err != nil {
+	if err := valid.Message(marker); err != nil {
 		return Written{}, invalid(name, "%w", err)
 	}
 	content, err := frame.Marshal(marker)

@@ -44,7 +44,7 @@ func digest(b []byte) string {
 // ValidateManifest holds a manifest to archive 7.2: its own parts, then what the receiver expects, then whether
 // the target can hold its names. It looks at no file. The code is MANIFEST_INVALID, or that of a path.
 func ValidateManifest(m *pb.TransferManifest, exp Expect) error {
-	if err := valid.TransferManifest(m); err != nil {
+	if err := valid.Message(m); err != nil {
 		code := valid.AsError(err).Code
 		if code != pb.ErrorCode_ERROR_CODE_PATH_UNSAFE {
 			code = manifestInvalid

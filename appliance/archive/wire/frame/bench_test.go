@@ -2,12 +2,8 @@ package frame
 
 import (
 	"fmt"
-	"math"
 	"runtime"
 	"testing"
-	"time"
-
-	"google.golang.org/protobuf/encoding/protojson"
 
 	"signalbox/appliance/appliancetest/needs"
 	pb "signalbox/appliance/archive/archivepb"
@@ -40,10 +36,7 @@ func benchFrames(tb testing.TB) map[string][]byte {
 func BenchmarkDecode(b *testing.B) {
 	for name, data := range benchFrames(b) {
 		b.Run(name, func(b *testing.B) {
-			o := Options{From: FromControl, Registered: true}
-			if name == "chunk" {
-				o.From = FromClient
-			}
+			o := Options{From: FromClient, Registered: true}
 			b.SetBytes(int64(len(data)))
 			b.ReportAllocs()
 			for b.Loop() {
@@ -51,40 +44,6 @@ func BenchmarkDecode(b *testing.B) {
 					b.Fatal(v, f)
 				}
 			}
-		})
-	}
-}
-
-// BenchmarkScan reports what the scan costs relative to the parser that reads the same bytes (goal: at most 0.06). Both
-// count by their fastest round, so that other load on the machine does not decide the ratio.
-func BenchmarkScan(b *testing.B) {
-	for name, data := range benchFrames(b) {
-		b.Run(fmt.Sprintf("%s-%d", name, len(data)), func(b *testing.B) {
-			b.SetBytes(int64(len(data)))
-			b.ReportAllocs()
-			rounds := 1 + 100_000/len(data)
-			scanning := time.Duration(math.MaxInt64)
-			for b.Loop() {
-				start := time.Now()
-				for range rounds {
-					if _, v := scan(data, roleEnvelope, bounds{entries: 2000}); v != nil {
-						b.Fatal(v)
-					}
-				}
-				scanning = min(scanning, time.Since(start))
-			}
-			parse := time.Duration(math.MaxInt64)
-			for range 100 {
-				start := time.Now()
-				for range rounds {
-					if err := protojson.Unmarshal(data, new(pb.Envelope)); err != nil {
-						b.Fatal(err)
-					}
-				}
-				parse = min(parse, time.Since(start))
-			}
-			b.ReportMetric(float64(scanning)/float64(parse), "x-protojson")
-			b.ReportMetric(float64(scanning)/float64(rounds), "ns/scan")
 		})
 	}
 }

@@ -192,7 +192,7 @@ func TestDecodeFile(t *testing.T) {
 		{"key twice", strings.Replace(manifest, `"format":1`, `"format":1,"format":1`, 1), 4, pb.ErrorCode_ERROR_CODE_MANIFEST_INVALID},
 		{"unknown field", strings.Replace(manifest, `"format":1`, `"format":1,"new":1`, 1), 5, pb.ErrorCode_ERROR_CODE_MANIFEST_INVALID},
 		{"unknown enum name", strings.Replace(manifest, `FILE_KIND_REGULAR`, `FILE_KIND_NEW`, 1), 5, pb.ErrorCode_ERROR_CODE_MANIFEST_INVALID},
-		{"both spellings", strings.Replace(manifest, `"jobId"`, `"job_id":"","jobId"`, 1), 6, pb.ErrorCode_ERROR_CODE_MANIFEST_INVALID},
+		{"both spellings", strings.Replace(manifest, `"jobId"`, `"job_id":"","jobId"`, 1), 5, pb.ErrorCode_ERROR_CODE_MANIFEST_INVALID},
 		{"rule", strings.Replace(manifest, `"format":1`, `"format":2`, 1), 8, pb.ErrorCode_ERROR_CODE_MANIFEST_INVALID},
 		{"path", strings.Replace(manifest, `A film (2020)/0.mkv`, `../0.mkv`, 1), 8, pb.ErrorCode_ERROR_CODE_PATH_UNSAFE},
 	} {

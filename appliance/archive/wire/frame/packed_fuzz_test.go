@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"testing"
 
+	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
@@ -69,7 +70,7 @@ func FuzzPackedFiles(f *testing.F) {
 			t.Fatalf("%q gives %v", packed, part)
 		}
 		for _, entry := range part.GetFiles() {
-			if valid.FileEntry(entry) != nil {
+			if valid.Message(entry) != nil {
 				continue
 			}
 			text, err := Marshal(entry)
@@ -77,7 +78,7 @@ func FuzzPackedFiles(f *testing.F) {
 				t.Fatal(err)
 			}
 			again := new(pb.FileEntry)
-			if _, v := parse(text, again, false); v != nil || !proto.Equal(again, entry) {
+			if v := protojson.Unmarshal(text, again); v != nil || !proto.Equal(again, entry) {
 				t.Fatalf("%v comes back from JSON as %v, %v", entry, again, v)
 			}
 		}

@@ -17,7 +17,7 @@ type Violation struct {
 	Reason string       // what is wrong: fixed text, field names of the schema and rules
 
 	// EnvelopeID and ClientID are those of the envelope, for an answer (archive 2.5). They are empty where the frame has none that
-	// is a UUID, and after checks 3 and 4.
+	// is a UUID.
 	EnvelopeID, ClientID string
 }
 

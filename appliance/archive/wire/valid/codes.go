@@ -1,19 +1,18 @@
 package valid
 
 import (
-	"strconv"
+	"regexp"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 )
 
-func itoa(n int) string { return strconv.Itoa(n) }
+var detailKey = regexp.MustCompile(`^[a-z0-9_]{1,40}$`)
 
 // Limits of an ErrorDetail (archive 2.4).
 const (
 	MaxErrorMessage = 1024
 	MaxErrorDetails = 32
-	MaxDetailKey    = 40
 	MaxDetailValue  = 1024
 )
 
@@ -24,7 +23,7 @@ const (
 func Detail(code pb.ErrorCode, message string, kv ...string) *pb.ErrorDetail {
 	d := &pb.ErrorDetail{Code: code, Retryable: archive.Retryable(code), Message: archive.Clip(message, MaxErrorMessage)}
 	for i := 0; i < len(kv); i += 2 {
-		if !isKey(kv[i], MaxDetailKey, 'a') {
+		if !detailKey.MatchString(kv[i]) {
 			panic("valid: a key of an error's details is not of [a-z0-9_]{1,40}")
 		}
 		if kv[i+1] == "" || len(d.Details) == MaxErrorDetails {

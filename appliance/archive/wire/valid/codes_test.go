@@ -20,7 +20,7 @@ func TestErrorCodes(t *testing.T) {
 			t.Errorf("%s: retryable is %v", name, d.GetRetryable())
 		}
 		if code != 0 {
-			if err := valid.ErrorDetail(valid.Detail(code, "x")); err != nil {
+			if err := valid.Message(valid.Detail(code, "x")); err != nil {
 				t.Errorf("%s: %v", name, err)
 			}
 		}
@@ -36,7 +36,7 @@ func TestErrorCodes(t *testing.T) {
 func TestDetailIsAlwaysValid(t *testing.T) {
 	long := strings.Repeat("é", 1000)
 	d := valid.Detail(pb.ErrorCode_ERROR_CODE_PATH_CONFLICT, "x"+long, "path", "y"+long, "found", "", "errno", "\xff")
-	if err := valid.ErrorDetail(d); err != nil {
+	if err := valid.Message(d); err != nil {
 		t.Error(err)
 	}
 	if !utf8.ValidString(d.Message) || len(d.Message) != 1023 || len(d.Details["path"]) != 1023 || d.Details["errno"] != "\uFFFD" {
@@ -54,7 +54,7 @@ func TestDetailIsAlwaysValid(t *testing.T) {
 }
 
 func TestErrors(t *testing.T) {
-	err := valid.AsError(valid.Progress(&pb.Progress{Bytes: &pb.ByteCounters{Known: true, LogicalDone: 1}}))
+	err := valid.AsError(valid.Message(&pb.Progress{Bytes: &pb.ByteCounters{Known: true, LogicalDone: 1}}))
 	if err.Error() != "bytes.logical_done: must be at most logical_total" {
 		t.Error(err)
 	}

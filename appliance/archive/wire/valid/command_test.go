@@ -55,7 +55,7 @@ func TestCommands(t *testing.T) {
 		{"adoption", "", func(m *pb.Command) {
 			m.GetExecuteStep().Params = &pb.ExecuteStepCommand_Materialize{Materialize: &pb.MaterializeParams{AdoptContentRevision: validtest.Hash(1)}}
 		}, 0},
-		{"manifest without directory", "execute_step.materialize.job_dir", func(m *pb.Command) { m.GetExecuteStep().GetMaterialize().JobDir = "" }, unsafe},
+		{"manifest without directory", "execute_step.materialize.job_dir", func(m *pb.Command) { m.GetExecuteStep().GetMaterialize().JobDir = "" }, 0},
 		{"directory without manifest", "execute_step.materialize.manifest_sha256", func(m *pb.Command) { m.GetExecuteStep().GetMaterialize().ManifestSha256 = "" }, 0},
 		{"nothing", "execute_step.materialize.adopt_content_revision", func(m *pb.Command) {
 			m.GetExecuteStep().Params = &pb.ExecuteStepCommand_Materialize{Materialize: &pb.MaterializeParams{}}

@@ -1,6 +1,38 @@
 package valid
 
-import pb "signalbox/appliance/archive/archivepb"
+import (
+	"math"
+
+	pb "signalbox/appliance/archive/archivepb"
+)
+
+// Limits of fields that their senders keep to (archive 2.4, 5.1, 6.7, 11).
+const (
+	MaxAddresses      = 16
+	MaxAddressBytes   = 260 // a host name and a port
+	MaxCapabilities   = 64
+	MaxDrives         = 64
+	MaxFilesBeside    = 10
+	MaxFindings       = 200
+	MaxGroups         = 256
+	MaxLinks          = 10
+	MaxMarks          = 8
+	MaxQueryResources = 1000
+	MaxReports        = 200
+	MaxResourceID     = 160
+	MaxResourceMounts = 16
+	MaxScrubAge       = 3650 * day
+	MaxUnhashed       = 1000
+	// MaxCounter bounds revisions and sequences: they only grow, one by one, and both sides keep them in 64 bits with a sign.
+	MaxCounter = math.MaxInt64 >> 8
+)
+
+// With these limits, a group of torrents, a SHARING query and its answer each fit the smallest envelope.
+const (
+	MaxSharedRuns  = 200
+	MaxSearchMarks = 1500
+	MaxFileUsers   = 20
+)
 
 // Sizes and counts of archive 5.2.
 const (

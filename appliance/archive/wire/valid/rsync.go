@@ -25,9 +25,11 @@ var HostKeyTypes = []string{"ssh-ed25519", "ecdsa-sha2-nistp256", "ecdsa-sha2-ni
 
 // RsyncLogin checks an end that somebody is to log in at. Control checks it for the person who types it, and the daemon
 // again before it hands any of it to ssh. No message repeats a value: it may be a private key in the wrong place.
-func RsyncLogin(m *pb.RsyncEndpoint) error { return run(m, (*checker).login) }
-
-func (c *checker) login(m *pb.RsyncEndpoint) {
+func RsyncLogin(m *pb.RsyncEndpoint) error {
+	if m == nil {
+		return broken("is required").in("message")
+	}
+	var c checker
 	addr, err := netip.ParseAddr(m.Host)
 	c.must(len(m.Host) <= 253 && sshHost.MatchString(m.Host) || err == nil && addr.Zone() == "", "host", "must be a host name or an IP address")
 	c.must(m.Port <= 65535, "port", "must be at most 65535")
@@ -36,6 +38,10 @@ func (c *checker) login(m *pb.RsyncEndpoint) {
 	c.must(IsHostKey(m.HostKey), "host_key", "must be the host's public key as type and base64, such as the first two words of /etc/ssh/ssh_host_ed25519_key.pub")
 	c.must(m.KeyRef == "" || len(m.KeyRef) <= 63 && sshKey.MatchString(m.KeyRef),
 		"key_ref", "must be the name of an [[ssh_key]] in the target's configuration")
+	if c.err != nil {
+		return c.err
+	}
+	return nil
 }
 
 // IsHostKey reports a public key as OpenSSH writes it, without a comment.

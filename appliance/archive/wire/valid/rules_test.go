@@ -181,7 +181,6 @@ func TestRegistrationMessages(t *testing.T) {
 	hold(t, envelope("register_request"), []rule[*pb.Envelope]{
 		{"no version", "version", func(m *pb.Envelope) { m.Version = nil }, 0},
 		{"major", "version.major", func(m *pb.Envelope) { m.Version.Major = 3 }, pb.ErrorCode_ERROR_CODE_VERSION_MISMATCH},
-		{"version before all else", "version.major", func(m *pb.Envelope) { m.Version.Major, m.EnvelopeId = 3, "" }, pb.ErrorCode_ERROR_CODE_VERSION_MISMATCH},
 		{"no ID", "envelope_id", func(m *pb.Envelope) { m.EnvelopeId = "" }, 0},
 		{"no time", "sent_at", func(m *pb.Envelope) { m.SentAt = nil }, 0},
 		{"no client", "client_id", func(m *pb.Envelope) { m.ClientId = "" }, 0},

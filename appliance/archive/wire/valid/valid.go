@@ -1,14 +1,19 @@
-// Package valid holds the rules for the messages of the daemon protocol: those of the schema (archive 2, 5.1, 6.2, 7.2). It
-// looks at one message at a time; what depends on stored state belongs to the receiver.
+// Package valid holds the rules for the messages of the daemon protocol (archive 2, 5.1, 6.2, 7.2). It looks at one message at a
+// time; what depends on stored state belongs to the receiver.
 //
-// Each function takes one message and returns nil or an *Error that names the first field that breaks a rule, in the
-// schema's own names, and the rule. No error quotes the input.
+// Every field has the format of its type or name (fields.go), and may be required (required.go). Once the fields of a message are
+// right, they must fit each other (relations.go). No error quotes the input.
 package valid
 
 import (
 	"errors"
-	"strconv"
+	"fmt"
+	"slices"
 	"strings"
+	"sync"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/kit/fault"
@@ -43,121 +48,143 @@ func AsError(err error) *Error {
 	return &Error{Code: pb.ErrorCode_ERROR_CODE_INTERNAL, Field: "message", Rule: "could not be checked"}
 }
 
-// checker walks one message and keeps the first error. Its methods do nothing once there is one.
-type checker struct {
-	err   *Error
-	depth int
-	at    [12]place // the message that is being checked
+func broken(rule string, args ...any) *Error {
+	return &Error{Code: pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, Rule: fmt.Sprintf(rule, args...)}
 }
 
-// place is one step of a path: a field, and an element of it unless index is below zero.
-type place struct {
-	name  string
-	index int
+func unsupported(rule string) *Error {
+	return &Error{Code: pb.ErrorCode_ERROR_CODE_UNSUPPORTED, Rule: rule}
 }
 
-// fail records that the field breaks the rule.
-func (c *checker) fail(field, rule string) {
-	c.failAs(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, field, rule)
+// in puts the field that holds the broken value before the error's path.
+func (e *Error) in(field string) *Error {
+	e.Field = strings.TrimSuffix(field+"."+e.Field, ".")
+	return e
 }
 
-func (c *checker) failAs(code pb.ErrorCode, field, rule string) {
-	if c.err != nil {
-		return
+// Message checks any message of the schema, with all that it holds. The error is an *Error for the first field that breaks a rule.
+func Message(m proto.Message) error {
+	r := m.ProtoReflect()
+	if !r.IsValid() {
+		return broken("is required").in("message")
 	}
-	var b strings.Builder
-	for i, p := range c.at[:c.depth] {
-		if i > 0 {
-			b.WriteByte('.')
-		}
-		b.WriteString(p.name)
-		if p.index >= 0 {
-			b.WriteByte('[')
-			b.WriteString(strconv.Itoa(p.index))
-			b.WriteByte(']')
-		}
-	}
-	if c.depth > 0 && field != "" {
-		b.WriteByte('.')
-	}
-	b.WriteString(field)
-	c.err = &Error{Code: code, Field: b.String(), Rule: rule}
-}
-
-// must records the failure unless ok.
-func (c *checker) must(ok bool, field, rule string) {
-	if !ok {
-		c.fail(field, rule)
-	}
-}
-
-// pointer is a message of the schema.
-type pointer[T any] interface {
-	*T
-}
-
-// run applies the rules f to m.
-func run[T any, P pointer[T]](m P, f func(*checker, P)) error {
-	var c checker
-	if m == nil {
-		c.fail("message", "is required")
-	} else {
-		f(&c, m)
-	}
-	if c.err != nil {
-		return c.err
+	if err := rulesOf(r.Descriptor()).check(r); err != nil {
+		return err
 	}
 	return nil
 }
 
-// optional applies the rules f to the field if it is set.
-func optional[T any, P pointer[T]](c *checker, field string, m P, f func(*checker, P)) {
-	if c.err != nil || m == nil {
-		return
-	}
-	c.within(field, -1, func() { f(c, m) })
+// messageRules leave out the fields of which every value is valid, since a tree may have millions of entries.
+type messageRules struct {
+	fields []fieldRules
+	oneofs []protoreflect.OneofDescriptor // the required ones
 }
 
-// required is optional for a field that must be set.
-func required[T any, P pointer[T]](c *checker, field string, m P, f func(*checker, P)) {
-	if m == nil {
-		c.fail(field, "is required")
-		return
-	}
-	optional(c, field, m, f)
+type fieldRules struct {
+	field    protoreflect.FieldDescriptor
+	format   format // of the value, or of each element of a list; nil for any
+	most     int    // elements of a list; 0 for any number
+	required bool
 }
 
-// each applies the rules f to every element.
-func each[T any, P pointer[T]](c *checker, field string, list []P, f func(*checker, P)) {
-	if c.err != nil || len(list) == 0 {
-		return
+var knownRules sync.Map // *messageRules by protoreflect.FullName
+
+func rulesOf(md protoreflect.MessageDescriptor) *messageRules {
+	if known, ok := knownRules.Load(md.FullName()); ok {
+		return known.(*messageRules)
 	}
-	if c.depth == len(c.at) {
-		c.fail(field, "is nested too deeply")
-		return
-	}
-	c.depth++
-	for i, m := range list {
-		c.at[c.depth-1] = place{field, i}
-		if m == nil {
-			c.fail("", "is required")
-		} else {
-			f(c, m)
-		}
-		if c.err != nil {
-			break
+	r := new(messageRules)
+	names := strings.Fields(required[md.Name()])
+	for i := range md.Fields().Len() {
+		fd := md.Fields().Get(i)
+		f := fieldRules{field: fd, format: formatOf(fd), most: lookUp(longest, fd), required: slices.Contains(names, string(fd.Name()))}
+		if f.format != nil || f.most > 0 || f.required {
+			r.fields = append(r.fields, f)
 		}
 	}
-	c.depth--
+	for _, name := range names {
+		if oneof := md.Oneofs().ByName(protoreflect.Name(name)); oneof != nil {
+			r.oneofs = append(r.oneofs, oneof)
+		}
+	}
+	knownRules.Store(md.FullName(), r)
+	return r
 }
 
-func (c *checker) within(field string, index int, f func()) {
-	if c.depth == len(c.at) {
-		c.fail(field, "is nested too deeply")
-		return
+func (r *messageRules) check(m protoreflect.Message) *Error {
+	if !m.IsValid() {
+		return broken("is required")
 	}
-	c.at[c.depth] = place{field, index}
-	c.depth++
-	f()
-	c.depth--
+	for _, f := range r.fields {
+		if err := f.check(m); err != nil {
+			return err
+		}
+	}
+	for _, oneof := range r.oneofs {
+		if m.WhichOneof(oneof) == nil {
+			return broken("is required").in(string(oneof.Name()))
+		}
+	}
+	var c checker
+	c.relations(m.Interface())
+	return c.err
+}
+
+func (f fieldRules) check(m protoreflect.Message) *Error {
+	var err *Error
+	switch {
+	case !m.Has(f.field):
+		err = f.checkUnset()
+	case f.field.IsList():
+		return f.checkList(m.Get(f.field).List())
+	case f.format != nil:
+		err = f.format(m.Get(f.field))
+	}
+	if err != nil {
+		return err.in(string(f.field.Name()))
+	}
+	return nil
+}
+
+func (f fieldRules) checkUnset() *Error {
+	switch {
+	case !f.required:
+		return nil
+	case f.field.Enum() != nil:
+		return unsupported("is required")
+	case f.field.Kind() == protoreflect.StringKind && f.format != nil && !f.field.IsList():
+		if err := f.format(f.field.Default()); err != nil { // the format's own rule and code say more
+			return err
+		}
+	}
+	return broken("is required")
+}
+
+func (f fieldRules) checkList(list protoreflect.List) *Error {
+	if f.most > 0 && list.Len() > f.most {
+		return broken("must have at most %d elements", f.most).in(string(f.field.Name()))
+	}
+	for i := 0; f.format != nil && i < list.Len(); i++ {
+		if err := f.format(list.Get(i)); err != nil {
+			return err.in(element(string(f.field.Name()), i))
+		}
+	}
+	return nil
+}
+
+func element(list string, i int) string { return fmt.Sprintf("%s[%d]", list, i) }
+
+// checker keeps the first relation that does not hold.
+type checker struct{ err *Error }
+
+func (c *checker) must(ok bool, field, rule string) {
+	if !ok {
+		c.fail(field, broken("%s", rule))
+	}
+}
+
+func (c *checker) fail(field string, err *Error) {
+	if c.err == nil {
+		c.err = err.in(field)
+	}
 }
