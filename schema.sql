@@ -1597,7 +1597,6 @@ CREATE TABLE archive_comparisons (
   copy_state       TEXT    NOT NULL DEFAULT '',
   difference       TEXT    NOT NULL DEFAULT '{}',
   compared_at      INTEGER NOT NULL,
-  behind_since     INTEGER,                     -- the first of the comparisons in a row by which the copy lacks files
   PRIMARY KEY (daemon_no, resource_id, copy_daemon_no, copy_resource_id, policy_no, job_no)
 ) STRICT, WITHOUT ROWID;
 
@@ -1707,13 +1706,12 @@ CREATE TABLE archive_evicted_checks (
   job_no      INTEGER NOT NULL REFERENCES archive_jobs (job_no) ON DELETE CASCADE,
   daemon_no   INTEGER NOT NULL, -- of the copy
   resource_id TEXT    NOT NULL,
-  copy_state  TEXT    NOT NULL, -- of the folder that was checked; '' if it was not there
-  search_from INTEGER,          -- missing files are looked for in folders with this changed_query or a later one; -1: after a full list
+  copy_state  TEXT    NOT NULL, -- the fingerprint of the folder that was checked; '' if it was not there
+  search_from INTEGER,          -- missing files are looked for in folders with this changed_query or a later one
   missing     BLOB    NOT NULL, -- folder.Encode
   dismissed   BLOB    NOT NULL, -- folder.Encode: those of the missing files that raise no alert
   share       BLOB,             -- folder.Encode: the files that belong to this folder; NULL: all
-  edits       BLOB    NOT NULL DEFAULT x'', -- folder.Encode: the files that have taken the places of evicted ones
-  is_first    INTEGER NOT NULL DEFAULT 0 -- the eviction is from before such checks, and has had none yet
+  edits       BLOB    NOT NULL DEFAULT x'' -- folder.Encode: the files that have taken the places of evicted ones
 ) STRICT;
 
 CREATE INDEX archive_evicted_checks_by_job ON archive_evicted_checks (job_no);

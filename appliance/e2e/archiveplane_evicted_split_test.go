@@ -104,7 +104,7 @@ func TestEvictedFilesThatAreNowhereAfterTheUpgradeAreReported(t *testing.T) {
 	r.dismissMissing()
 }
 
-func TestAPolicyMissesEvictedEmptyFilesAndLinks(t *testing.T) {
+func TestAPolicyMissesEvictedLinks(t *testing.T) {
 	r := newFolderRig(t)
 	r.from.fill("Camera", 3)
 	r.from.fill("Camera/rome", 2)
@@ -125,5 +125,35 @@ func TestAPolicyMissesEvictedEmptyFilesAndLinks(t *testing.T) {
 		must(t, os.Remove(r.to.at("holidays/2019/best")))
 		r.rename(r.to, "holidays/2019/empty", "holidays/another empty file")
 	})
-	r.plans("Camera unmet: its source was evicted, and the copy at to lacks 2 files (Camera/rome/best, Camera/rome/empty)")
+	r.plans("Camera unmet: its source was evicted, and the copy at to lacks 1 file (Camera/rome/best)")
+}
+
+func TestSortingAwayEmptyFilesAndLitterRaisesNoAlert(t *testing.T) {
+	r := newSharedFolderRig(t)
+	r.from.fill("Camera", 2)
+	r.from.put("Camera/empty", "")
+	r.from.put("Camera/.DS_Store", "view")
+	r.await(r.startJob(r.copying("Camera", nil)).ID, "completed")
+	r.rest()
+	r.evictFirst("Camera")
+	r.copyIsCurrent()
+	r.whileAway(func() {
+		r.to.put("2024/a.jpg", "the picture Camera0")
+		r.to.put("2025/b.jpg", "the picture Camera1")
+		must(t, os.RemoveAll(r.to.at("Camera")))
+	})
+	r.neverAlarmed()
+	r.whileAway(func() { r.to.put("2025/b.jpg", encrypted) })
+	r.alertsOnce()
+}
+
+func TestAnEvictedFileThatIsEvictedOnwardIsNotMissed(t *testing.T) {
+	r := movedByHand(t)
+	r.whileAway(func() { r.rename(r.to, "Camera", "Rome") })
+	r.between(r.to, r.from)
+	back := r.await(r.startJob(r.copying("Rome", nil)).ID, "completed")
+	r.rest()
+	r.await(r.startJob(r.preview(r.evict(back.ID, "Rome", fields{"policies": fields{"trash_retention_seconds": 0}}))).ID, "completed")
+	r.judged()
+	r.neverAlarmed()
 }

@@ -54,6 +54,7 @@ const (
 	withoutTheirFacts   = `DROP INDEX IF EXISTS archive_preview_files_changed; DROP INDEX IF EXISTS archive_preview_files_garbled;
 		ALTER TABLE archive_preview_files DROP COLUMN old_bytes; ALTER TABLE archive_preview_files DROP COLUMN sha256;
 		ALTER TABLE archive_mirrors DROP COLUMN disks; DROP TABLE archive_replaced; DELETE FROM archive_comparisons WHERE job_no = 0;
+		ALTER TABLE archive_comparisons DROP COLUMN behind_since;
 		UPDATE archive_policies SET troubles = '{}' WHERE rule ->> 'refresh'`
 )
 

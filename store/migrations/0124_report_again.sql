@@ -1,6 +1,4 @@
 -- Up to 0.4.0, nothing recorded which alerts were sent or dismissed. Such trouble is reported once more.
 DROP TABLE notification_upgrade;
 
-ALTER TABLE archive_evicted_checks ADD COLUMN is_first INTEGER NOT NULL DEFAULT 0;
-UPDATE archive_evicted_checks SET is_first = 1 WHERE past <> '';
 ALTER TABLE archive_evicted_checks DROP COLUMN past;

@@ -15,3 +15,4 @@ ALTER TABLE archive_preview_files DROP COLUMN old_bytes;
 ALTER TABLE archive_preview_files DROP COLUMN sha256;
 ALTER TABLE archive_preview_files DROP COLUMN verdict;
 ALTER TABLE archive_mirrors DROP COLUMN disks;
+ALTER TABLE archive_comparisons DROP COLUMN behind_since;

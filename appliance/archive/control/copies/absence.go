@@ -58,11 +58,12 @@ type sighting struct {
 	trace   *pb.Trace           // nil: the daemon was not asked about the disk
 	// asCommitted: it is listed with the files that the last transfer left there.
 	asCommitted bool
-	evicted     evictedState
-	// searching: the evicted files that it had may yet be found in other folders, and its alert waits for that.
-	searching bool
-	// onlyAlert: nothing else reports the files that it loses.
-	onlyAlert bool
+	// unchecked: evicted files that it had are being looked for.
+	unchecked bool
+	// lacksEvicted: some are nowhere, and this absence is to report that.
+	lacksEvicted bool
+	// isCovered: the files that it alone has are evicted ones, which are checked by content.
+	isCovered bool
 	// scrubbedChanges: its last scrub found files edited or removed, and has recorded a version other than the absent one.
 	scrubbedChanges bool
 }
@@ -86,13 +87,28 @@ func (a *absence) relocated(now *pb.ResourceSummary) bool {
 	return now.GetContentRootId() != a.was.GetContentRootId() || now.GetRelativeDir() != a.was.GetRelativeDir()
 }
 
-// judge decides what an absence is. A copy is gone only when its daemon has checked the disk: a list can lack it for many reasons.
+// judge decides what an absence is.
 func (a *absence) judge(see sighting) (finding, due) {
+	state, due := a.judgeCopy(see)
+	isSplit := a.was.GetLogicalBytes() < a.was.GetSelectedBytes() // some of its evicted files were found in other folders
+	switch {
+	case due != notDue:
+	case see.unchecked && state != unlisted:
+		return a.state, notDue
+	case see.lacksEvicted && (state == noLoss || state == gone && isSplit):
+		return lacking, notDue
+	case see.lacksEvicted && state == unlisted && a.was.GetFootprint() == nil:
+		return gone, notDue
+	}
+	return state, due
+}
+
+// judgeCopy takes a copy for gone only when its daemon has checked the disk: a list can lack it for many reasons.
+func (a *absence) judgeCopy(see sighting) (finding, due) {
 	now := see.listed
 	broken := now.GetBackendState() == pb.BackendState_BACKEND_STATE_ERROR
-	reported := see.evicted == evictedMissing || see.evicted == evictedUnchecked && a.state == lacking
 	switch {
-	case intact(now) && keyOfSummary(now) == a.key && !reported:
+	case intact(now) && keyOfSummary(now) == a.key:
 		return noLoss, notDue
 	case a.was.GetSeeding() != nil && !intact(a.was):
 		return a.judgeByClient(now)
@@ -110,17 +126,8 @@ func (a *absence) judge(see sighting) (finding, due) {
 	case a.isTree() && (now.GetLogicalBytes() > 0 || AllBusy(now)):
 		// An edit makes other content of a folder. Only an archived one is expected to keep its files.
 		shrunk := now.GetFileCount() < a.was.GetFileCount() || now.GetLogicalBytes() < a.was.GetLogicalBytes()
-		switch {
-		case reported:
+		if a.archived && shrunk && !see.asCommitted && a.lacksFiles(see) {
 			return lacking, notDue
-		case see.evicted == evictedUnchecked && sharedMarks(a.was, now) == 0: // it may be another folder under the name of a renamed one
-			return unconfirmed, notDue
-		case a.archived && shrunk && see.searching && a.state != lacking:
-			return unconfirmed, notDue
-		case a.archived && shrunk && !see.asCommitted && a.lacksFiles(see):
-			return lacking, notDue
-		case see.evicted == evictedUnchecked:
-			return unconfirmed, notDue
 		}
 		return noLoss, notDue
 	case now.GetCompletedSelectedBytes() == 0 && a.relocated(now): // a client that forgets a location forgets the selection too
@@ -129,14 +136,7 @@ func (a *absence) judge(see sighting) (finding, due) {
 	case now.GetCompletedSelectedBytes() > 0:
 		return lacking, notDue
 	}
-	state, due := a.judgeByDisk(now, broken, see.trace)
-	switch { // That most of its files are somewhere says nothing about the evicted ones.
-	case state == noLoss && reported:
-		return lacking, notDue
-	case state == noLoss && see.evicted == evictedUnchecked, state == gone && see.searching && a.state != lacking:
-		return unlisted, notDue
-	}
-	return state, due
+	return a.judgeByDisk(now, broken, see.trace)
 }
 
 // lacksFiles reports that more than litter is gone from a folder that has shrunk. A scrub records the remaining files as read, which
@@ -145,7 +145,7 @@ func (a *absence) lacksFiles(see sighting) bool {
 	if state := see.listed.GetReadState(); state != stateAsRead && state != stateTouched {
 		return true
 	}
-	return see.onlyAlert && (a.state == lacking || see.scrubbedChanges)
+	return !see.isCovered && (a.state == lacking || see.scrubbedChanges)
 }
 
 // judgeByDisk is for a copy that is not listed, or listed without anything usable.

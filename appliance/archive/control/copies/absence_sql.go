@@ -87,9 +87,13 @@ func updateAbsence(tx *store.Tx, a *absence) error {
 		string(a.state), int(a.due), string(a.alert), a.daemonNo, a.resource, a.key)
 }
 
-// disownAbsence keeps a folder from being measured against files that have moved to others.
-func disownAbsence(tx *store.Tx, a *absence) error {
-	return exec(tx, `UPDATE archive_absences SET archived = 0 WHERE daemon_no = ? AND resource_id = ? AND content = ?`, a.daemonNo, a.resource, a.key)
+// updateAbsentSummary changes what the copy is measured against.
+func updateAbsentSummary(tx *store.Tx, a *absence) error {
+	was, err := archive.Stored(a.was)
+	if err != nil {
+		return err
+	}
+	return exec(tx, `UPDATE archive_absences SET summary = ? WHERE daemon_no = ? AND resource_id = ? AND content = ?`, was, a.daemonNo, a.resource, a.key)
 }
 
 // markVacated keeps a folder that takes the name of a renamed or deleted one from counting as the copy of its job once it is scrubbed.
@@ -173,21 +177,11 @@ func leftByTransfer(tx store.Reader, p place, key string) (is bool, err error) {
 	return is, err
 }
 
-// keepsUnwatchedEviction reports whether an eviction that no policy checks rests on the last verification of a copy.
-func keepsUnwatchedEviction(tx store.Reader, p place) (is bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_copies c
-		CROSS JOIN archive_jobs j ON j.job_no = c.verified_job_no OR j.parent_job_no = c.verified_job_no
-		WHERE c.daemon_no = ? AND c.resource_id = ? AND `+sqlReleased+` AND NOT EXISTS (SELECT 1 FROM archive_given_up WHERE job_no = j.job_no))`,
-		p.daemonNo, p.resource).Scan(&is)
-	return is, err
-}
-
-// keepsWatchedEviction reports whether a policy checks evicted files in a copy.
-func keepsWatchedEviction(tx store.Reader, p place) (is bool, err error) {
+// keepsEviction reports whether an eviction rests on a copy, or a policy checks evicted files in it.
+func keepsEviction(tx store.Reader, p place) (is bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_comparisons WHERE copy_daemon_no = ?1 AND copy_resource_id = ?2 AND job_no <> 0)
 		OR EXISTS (SELECT 1 FROM archive_copies c CROSS JOIN archive_jobs j ON j.job_no = c.verified_job_no OR j.parent_job_no = c.verified_job_no
-			WHERE c.daemon_no = ?1 AND c.resource_id = ?2 AND EXISTS (SELECT 1 FROM archive_given_up WHERE job_no = j.job_no))`,
-		p.daemonNo, p.resource).Scan(&is)
+			WHERE c.daemon_no = ?1 AND c.resource_id = ?2 AND `+sqlReleased+`)`, p.daemonNo, p.resource).Scan(&is)
 	return is, err
 }
 

@@ -90,6 +90,9 @@ func (s *Service) reviewListed(tx *store.Tx, daemonNo int64, asked time.Time, li
 
 // OnVanished implements inventory.Absences.
 func (s *Service) OnVanished(tx *store.Tx, daemonNo int64, ids []string, unhashed *pb.Unhashed, full bool) error {
+	if len(ids) > 0 || full { // evicted files may have been in them, or in a folder that was being hashed
+		s.mayCompare(tx)
+	}
 	hashing, ofBackup := namedIn(unhashed), s.ofBackup(tx)
 	for _, id := range ids {
 		at := place{daemonNo, id}
@@ -165,47 +168,44 @@ func (s *Service) rejudgeAt(tx *store.Tx, at place, see sighting) error {
 	return err
 }
 
-// rejudge completes the sighting from the inventory and stores what follows from it.
-func (s *Service) rejudge(tx *store.Tx, a *absence, see sighting) error {
+// observe completes a sighting from the inventory.
+func (a *absence) observe(tx store.Reader, see *sighting) error {
 	now, listed, err := selectSummary(tx, a.place)
 	if err != nil {
 		return err
 	}
+	var report *pb.CopyReport
 	if listed {
 		see.listed = now
 		if see.asCommitted, err = leftByTransfer(tx, a.place, keyOfSummary(now)); err != nil {
 			return err
 		}
-		report, err := Report(tx, a.daemonNo, a.resource)
-		if err != nil {
+		if report, err = Report(tx, a.daemonNo, a.resource); err != nil {
 			return err
-		}
-		if a.isTree() {
-			if see.evicted, err = evictedStateBesideRot(tx, a, now, report); err != nil {
-				return err
-			}
-		}
-		if a.archived && a.isTree() {
-			if see.onlyAlert, err = isOnlyAlert(tx, a, see.evicted); err != nil {
-				return err
-			}
 		}
 		see.scrubbedChanges = report.GetEditedCount() > 0 && KeyOf(report.GetResource().GetIdentity()) != a.key
 	}
-	vacated := a.isTree() && (!listed || !hasTree(now))
-	if vacated {
-		if see.evicted, err = evictedStateOf(tx, a, ""); err != nil {
-			return err
-		}
+	if !a.isTree() {
+		return nil
 	}
-	if a.isTree() && s.o.Clock.Now().Sub(a.since) < maxSearchWait {
-		copyState := ""
-		if !vacated {
-			copyState = stateOfFolder(now)
-		}
-		if see.searching, err = awaitsCheck(tx, a.place, copyState); err != nil {
-			return err
-		}
+	checks, err := selectEvictedChecks(tx, a.place)
+	if err != nil || len(checks) == 0 {
+		return err
+	}
+	outlives, err := outlivesSource(tx, a)
+	if err != nil {
+		return err
+	}
+	see.isCovered = !outlives
+	see.unchecked = slices.ContainsFunc(checks, func(e evictedCheck) bool { return e.isPending }) && tx.Now().Sub(a.since) < maxHashingWait
+	see.lacksEvicted, err = a.reportsEvicted(tx, see.listed, report)
+	return err
+}
+
+// rejudge stores what follows from a sighting.
+func (s *Service) rejudge(tx *store.Tx, a *absence, see sighting) (err error) {
+	if err := a.observe(tx, &see); err != nil {
+		return err
 	}
 	state, due := a.judge(see)
 	if a.was.GetFootprint() == nil {
@@ -214,15 +214,7 @@ func (s *Service) rejudge(tx *store.Tx, a *absence, see sighting) error {
 	if due != notDue && due != a.due {
 		tx.Hint(func() { s.o.Hub.Wake(absenceKey{}) })
 	}
-	if vacated && !see.hashing && see.trace != nil && !see.trace.GetUnknown() {
-		started, err := startSearches(tx, a.place)
-		if err != nil {
-			return err
-		}
-		if started {
-			s.mayCompare(tx)
-		}
-	}
+	vacated := a.isTree() && !hasTree(see.listed)
 	deleted := state == gone && a.state != gone
 	if vacated && (deleted || see.trace.GetMoved()) {
 		if err := markVacated(tx, a); err != nil {
@@ -243,20 +235,6 @@ func (s *Service) rejudge(tx *store.Tx, a *absence, see sighting) error {
 	}
 	tx.Hint(func() { s.o.Hub.Wake(AbsencesKey{}) })
 	return s.weighAbsences(tx, a.key)
-}
-
-// isOnlyAlert reports that no check of evicted files covers all that a copy may lose.
-func isOnlyAlert(tx store.Reader, a *absence, evicted evictedState) (bool, error) {
-	outlives, err := outlivesSource(tx, a)
-	if err != nil || outlives || evicted != noneEvicted {
-		return outlives, err
-	}
-	unwatched, err := keepsUnwatchedEviction(tx, a.place)
-	if err != nil || unwatched {
-		return unwatched, err
-	}
-	watched, err := keepsWatchedEviction(tx, a.place)
-	return !watched, err
 }
 
 // weighAbsences raises and ends the alerts about one piece of content.
@@ -435,11 +413,7 @@ func (s *Service) trace(ctx context.Context, daemon uuid.UUID, waiting bool) err
 			q.ResourceIds, q.Footprints = append(q.ResourceIds, list[0].resource), append(q.Footprints, list[0].was.GetFootprint())
 			list = list[1:]
 		}
-		_, wait, err := s.o.Inventory.Query(ctx, daemon, q, pb.InventoryPurpose_INVENTORY_PURPOSE_JOB_MONITORING)
-		if err == nil {
-			_, err = wait(ctx)
-		}
-		if err != nil {
+		if err := s.query(ctx, daemon, q, pb.InventoryPurpose_INVENTORY_PURPOSE_JOB_MONITORING); err != nil {
 			return err
 		}
 	}

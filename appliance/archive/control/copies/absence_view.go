@@ -142,12 +142,14 @@ func withAbsent(tx store.Reader, list []*Content, only string, machines []*Machi
 		if err != nil {
 			return nil, err
 		}
-		lost, err := a.lostEvicted(tx)
-		if err != nil {
-			return nil, err
+		var lost []folder.File
+		if a.state == lacking {
+			if lost, err = lostEvictedAt(tx, a.place); err != nil {
+				return nil, err
+			}
 		}
 		add(a.daemonNo, a.key, &AbsentCopy{ResourceID: a.resource, Summary: a.was, State: state, Cause: cause, Alert: a.alert, Since: a.since,
-			lostEvicted: lost})
+			lostEvicted: groupOf(lost)})
 	}
 	for _, t := range trash {
 		was, _, err := selectSummary(tx, place{t.daemonNo, t.source.GetResourceId()})

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -99,18 +98,15 @@ func (s *Service) compareDue(ctx context.Context, awaited bool) (left int, err e
 		return left, err
 	}
 	var due []dueComparison
-	var checks []*dueCheck
+	var toCheck []archive.DaemonRef
 	if err := s.store.View(ctx, func(tx store.Reader) (err error) {
 		if due, err = s.dueComparisons(tx); err == nil {
-			checks, err = dueChecks(tx)
+			toCheck, err = selectDaemonsToCheck(tx)
 		}
 		return err
 	}); err != nil {
 		return 0, err
 	}
-	maps.DeleteFunc(s.searches, func(at place, _ *search) bool {
-		return !slices.ContainsFunc(checks, func(d *dueCheck) bool { return d.at == at })
-	})
 	putOff := func(err error) error {
 		switch {
 		case errors.Is(err, errOffline): // its registration wakes the loop
@@ -126,8 +122,8 @@ func (s *Service) compareDue(ctx context.Context, awaited bool) (left int, err e
 			return left, err
 		}
 	}
-	for _, d := range checks {
-		if err := putOff(c.checkEvicted(ctx, d)); err != nil {
+	for _, d := range toCheck {
+		if err := putOff(c.checkEvicted(ctx, d, false)); err != nil {
 			return left, err
 		}
 	}
@@ -148,6 +144,7 @@ type listedFolder struct {
 	online  bool
 	summary *pb.ResourceSummary
 	origin  place
+	changed int64 // its changed_query
 }
 
 func (f *listedFolder) place() place {
@@ -180,7 +177,6 @@ type comparer struct {
 	*Service
 	awaited bool
 	last    [2]*loadedFolder // the next comparison often needs one of them again
-	listed  []int64          // the daemons that a search has asked for all their resources
 }
 
 // loadedFolder is the tree of a listed folder.
@@ -196,15 +192,41 @@ var (
 	errChanged = fault.New(fault.Stale, "the folder has changed since it was listed")
 )
 
-func (c *comparer) compare(ctx context.Context, d dueComparison) error {
-	if d.folder.large() || d.copy.large() {
-		release, free := c.o.Inventory.TryLarge()
-		if !free { // a preview may wait long for its daemon, and the small folders are not to wait with it
-			return errCrowded
-		}
-		defer release()
-		defer clear(c.last[:])
+// reserve waits for nobody: a preview may wait long for its daemon, and the small folders are not to wait with it.
+func (c *comparer) reserve(folders ...*listedFolder) (release func(), err error) {
+	if !slices.ContainsFunc(folders, (*listedFolder).large) {
+		return func() {}, nil
 	}
+	free, isFree := c.o.Inventory.TryLarge()
+	if !isFree {
+		return nil, errCrowded
+	}
+	return func() {
+		clear(c.last[:])
+		free()
+	}, nil
+}
+
+// read lends the tree of one folder.
+func (c *comparer) read(ctx context.Context, f *listedFolder, use func(*folder.Listing)) error {
+	release, err := c.reserve(f)
+	if err != nil {
+		return err
+	}
+	defer release()
+	tree, err := c.load(ctx, f)
+	if err == nil {
+		use(&tree.Listing)
+	}
+	return err
+}
+
+func (c *comparer) compare(ctx context.Context, d dueComparison) error {
+	release, err := c.reserve(d.folder, d.copy)
+	if err != nil {
+		return err
+	}
+	defer release()
 	if d.folder == nil {
 		return c.compareEvicted(ctx, d)
 	}
@@ -244,7 +266,7 @@ func (c *comparer) compare(ctx context.Context, d dueComparison) error {
 	switch {
 	case wasAdopted || difference.Evicted.Count > 0:
 		difference.Adopted = true
-	case (contested || d.copy.origin != place{}) && !difference.Alike && difference.Others() > 0: // a few common files do not show whose copy it is
+	case (contested || d.copy.origin != place{}) && isMostlyOthers(&difference, d.copy.summary): // a few common files do not show whose copy it is
 		difference.Adopted = false
 	}
 	if difference.Busy.Count > 0 {
@@ -257,6 +279,11 @@ func (c *comparer) compare(ctx context.Context, d dueComparison) error {
 		tx.Hint(func() { c.o.Hub.Wake(ComparisonsKey{}) })
 		return putComparison(tx, d, source.state, &difference)
 	})
+}
+
+// isMostlyOthers reports a copy of which the source lacks more than half, by files or by bytes.
+func isMostlyOthers(d *folder.Difference, copied *pb.ResourceSummary) bool {
+	return d.Others() > d.Same || 2*(d.Extra.Bytes+d.Evicted.Bytes) > copied.GetLogicalBytes()-d.Litter.Bytes
 }
 
 func (c *comparer) compareEvicted(ctx context.Context, d dueComparison) error {
@@ -278,13 +305,6 @@ func (c *comparer) compareEvicted(ctx context.Context, d dueComparison) error {
 	})
 }
 
-func firstError(err, otherwise error) error {
-	if err != nil {
-		return err
-	}
-	return otherwise
-}
-
 // load returns the tree of a folder in the state in which it is listed. It asks the daemon only if another is stored.
 func (c *comparer) load(ctx context.Context, f *listedFolder) (*loadedFolder, error) {
 	want := stateOfFolder(f.summary)
@@ -299,7 +319,7 @@ func (c *comparer) load(ctx context.Context, f *listedFolder) (*loadedFolder, er
 		}
 	}
 	if err == nil && l.state != want {
-		err = firstError(c.relist(ctx, f), errChanged)
+		err = cmp.Or[error](c.relist(ctx, f), errChanged)
 	}
 	if err != nil {
 		return nil, err
@@ -345,7 +365,7 @@ func (c *comparer) fetch(ctx context.Context, f *listedFolder) error {
 	if !c.awaited && now < tries.notBefore {
 		return errChanged
 	}
-	err := c.query(ctx, f, pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE)
+	err := c.query(ctx, f.daemon.ID, treeOf(at.resource), pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT)
 	if err == nil {
 		delete(c.fetches, at)
 		return nil
@@ -353,20 +373,11 @@ func (c *comparer) fetch(ctx context.Context, f *listedFolder) error {
 	c.fetches[at] = listingAttempts{count: tries.count + 1, notBefore: now + askAgain.Jittered(tries.count, 0.5)}
 	var refused *inventory.QueryError
 	if errors.As(err, &refused) && refused.Detail.GetCode() == pb.ErrorCode_ERROR_CODE_NOT_FOUND {
-		return firstError(c.relist(ctx, f), errChanged)
+		return cmp.Or[error](c.relist(ctx, f), errChanged)
 	}
 	return err
 }
 
 func (c *comparer) relist(ctx context.Context, f *listedFolder) error {
-	return c.query(ctx, f, pb.InventoryScope_INVENTORY_SCOPE_RESOURCES)
-}
-
-func (c *comparer) query(ctx context.Context, f *listedFolder, scope pb.InventoryScope) error {
-	_, wait, err := c.o.Inventory.Query(ctx, f.daemon.ID, &pb.InventoryQuery{Scope: scope, ResourceIds: []string{f.place().resource}},
-		pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT)
-	if err == nil {
-		_, err = wait(ctx)
-	}
-	return err
+	return c.query(ctx, f.daemon.ID, resources(f.place().resource), pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT)
 }

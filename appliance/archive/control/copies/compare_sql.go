@@ -58,17 +58,15 @@ func putComparison(tx *store.Tx, d dueComparison, sourceState string, difference
 			return err
 		}
 	}
-	return exec(tx, `UPDATE archive_comparisons SET content = ?7, source_state = ?8, copy_state = ?9, difference = ?10, compared_at = ?11,
-		behind_since = iif(?12, coalesce(behind_since, ?11), NULL) WHERE `+isWish,
-		d.args(d.Key, sourceState, stateOfFolder(d.copy.summary), text, tx.Now(), difference.Lacking() > 0)...)
+	return exec(tx, `UPDATE archive_comparisons SET content = ?7, source_state = ?8, copy_state = ?9, difference = ?10, compared_at = ?11
+		WHERE `+isWish,
+		d.args(d.Key, sourceState, stateOfFolder(d.copy.summary), text, tx.Now())...)
 }
 
 // Comparison is a row of archive_comparisons.
 type Comparison struct {
 	Wish
 	folder.Difference
-	BehindSince            time.Time // zero: the copy lacks nothing
-	ComparedAt             time.Time
 	sourceState, copyState string
 }
 
@@ -81,51 +79,47 @@ func selectComparisons(tx store.Reader, key string) ([]*Comparison, error) {
 	return store.All(tx, func(row *store.Row) (*Comparison, error) {
 		c, text := &Comparison{}, ""
 		if err := row.Scan(&c.DaemonNo, &c.ResourceID, &c.CopyDaemonNo, &c.CopyResourceID, &c.PolicyNo, &c.JobNo, &c.Key, &c.sourceState,
-			&c.copyState, &text, &c.BehindSince, &c.ComparedAt); err != nil {
+			&c.copyState, &text); err != nil {
 			return nil, err
 		}
 		return c, store.FromJSON(text, &c.Difference)
-	}, `SELECT `+wishColumns+`, content, source_state, copy_state, difference, behind_since, compared_at FROM archive_comparisons`+only, args...)
+	}, `SELECT `+wishColumns+`, content, source_state, copy_state, difference FROM archive_comparisons`+only, args...)
 }
 
 // Comparisons reads all, also those whose folders are no longer listed.
 func Comparisons(tx store.Reader) ([]*Comparison, error) { return selectComparisons(tx, "") }
 
-// Conditions on a row r of daemon_resources.
-const (
-	sqlAnyFolder = `1`
-	// sqlComparable: it has a namesake at another daemon, or is part of a comparison.
-	sqlComparable = `(r.name IN (SELECT name FROM daemon_resources WHERE absent = 0 GROUP BY name HAVING min(daemon_no) < max(daemon_no))
+// sqlComparable is true of a row r of daemon_resources that has a namesake at another daemon, or is part of a comparison.
+const sqlComparable = `(r.name IN (SELECT name FROM daemon_resources WHERE absent = 0 GROUP BY name HAVING min(daemon_no) < max(daemon_no))
 		OR EXISTS (SELECT 1 FROM archive_comparisons x WHERE x.daemon_no = r.daemon_no AND x.resource_id = r.resource_id)
 		OR EXISTS (SELECT 1 FROM archive_comparisons x WHERE x.copy_daemon_no = r.daemon_no AND x.copy_resource_id = r.resource_id))`
-)
 
 // selectFolders reads the listed folders that meet a condition.
-func selectFolders(tx store.Reader, condition string) (all map[place]*listedFolder, byName map[string][]*listedFolder, err error) {
-	all, byName = map[place]*listedFolder{}, map[string][]*listedFolder{}
-	err = store.Each(tx, func(row *store.Row) error {
+func selectFolders(tx store.Reader, condition string, args ...any) ([]*listedFolder, error) {
+	list, err := store.All(tx, func(row *store.Row) (*listedFolder, error) {
 		f, summary := &listedFolder{}, []byte(nil)
-		err := row.Scan(&f.daemon.No, &f.daemon.ID, &f.online, &summary, &f.origin.daemonNo, &f.origin.resource)
+		err := row.Scan(&f.daemon.No, &f.daemon.ID, &f.online, &summary, &f.changed, &f.origin.daemonNo, &f.origin.resource)
 		if err == nil {
 			f.summary, err = readSummary(summary)
 		}
-		if err == nil && f.summary.GetBackendState() != pb.BackendState_BACKEND_STATE_ERROR {
-			name := inventory.NameOf(f.summary)
-			all[f.place()], byName[name] = f, append(byName[name], f)
-		}
-		return err
-	}, `SELECT d.daemon_no, d.id, d.online, r.summary, coalesce(c.origin_daemon_no, 0), coalesce(c.origin_resource, '')
+		return f, err
+	}, `SELECT d.daemon_no, d.id, d.online, r.summary, r.changed_query, coalesce(c.origin_daemon_no, 0), coalesce(c.origin_resource, '')
 		FROM daemon_resources r CROSS JOIN daemons d USING (daemon_no) LEFT JOIN archive_copies c USING (daemon_no, resource_id)
-		WHERE r.absent = 0 AND r.tree <> '' AND r.infohash_v1 = '' AND r.infohash_v2 = '' AND d.forgotten_at IS NULL AND `+condition)
-	return all, byName, err
+		WHERE r.absent = 0 AND r.tree <> '' AND r.infohash_v1 = '' AND r.infohash_v2 = '' AND d.forgotten_at IS NULL AND `+condition, args...)
+	return slices.DeleteFunc(list, func(f *listedFolder) bool { return !hasTree(f.summary) }), err
 }
 
 // dueComparisons finds the rows that are out of date, and the namesakes that differ and that no policy compares
 // or backs up.
 func (s *Service) dueComparisons(tx store.Reader) (due []dueComparison, err error) {
-	folders, byName, err := selectFolders(tx, sqlComparable)
-	if err != nil || len(folders) == 0 {
+	listed, err := selectFolders(tx, sqlComparable)
+	if err != nil || len(listed) == 0 {
 		return nil, err
+	}
+	folders, byName := map[place]*listedFolder{}, map[string][]*listedFolder{}
+	for _, f := range listed {
+		name := inventory.NameOf(f.summary)
+		folders[f.place()], byName[name] = f, append(byName[name], f)
 	}
 	rows, err := selectComparisons(tx, "")
 	if err != nil {

@@ -1,11 +1,8 @@
 package copies
 
 import (
-	"fmt"
 	"slices"
-	"time"
 
-	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/files/folder"
 	"signalbox/store"
 )
@@ -72,14 +69,6 @@ func StillEvicted(tx store.Reader, daemonNo int64, name string) ([]folder.File, 
 	return files.Away, err
 }
 
-func contentOf(files []folder.File) map[folder.File]bool {
-	set := make(map[folder.File]bool, len(files))
-	for _, f := range files {
-		set[f.Content()] = true
-	}
-	return set
-}
-
 // learnRestored notes the folder that a transfer has brought evicted files to, and stops checking evictions that have none left.
 func learnRestored(tx *store.Tx, jobNo int64, at place) error {
 	if found, err := placeRestored(tx, jobNo, at); err != nil || !found {
@@ -102,50 +91,6 @@ func learnRestored(tx *store.Tx, jobNo int64, at place) error {
 		}
 	}
 	return nil
-}
-
-// markLostEvictions makes a folder incomplete if no copy has all files of an eviction from it, however well its copies agree.
-func markLostEvictions(tx store.Reader, list []*Content, now time.Time) error {
-	keys, err := selectLackingEvictions(tx)
-	if err != nil || len(keys) == 0 {
-		return err
-	}
-	watched, err := WatchedEvictions(tx)
-	if err != nil {
-		return err
-	}
-	for _, key := range keys {
-		evicted, err := byKey(tx, key, now, 0)
-		if err != nil {
-			return err
-		}
-		if evicted == nil || evicted.Under(0).Independent() > 0 {
-			continue
-		}
-		for _, r := range evicted.Relations {
-			related := r.Same > 0 || r.Copy.origin.daemonNo == r.DaemonNo || watched[r.JobNo].DaemonNo == r.CopyDaemonNo
-			switch w := watched[r.JobNo]; {
-			case !related || r.JobNo == 0 || r.Lacking() == 0:
-			case !w.Checked || r.Blind || w.Missing.Count > 0 && w.DaemonNo != r.CopyDaemonNo:
-				markIncomplete(list, r.copied(), r.Copy.Daemon, r.Lack(inventory.NameOf(r.Copy.Summary)))
-			default: // The folder of the old name may have nothing to do with them.
-				for _, at := range w.lacking {
-					markIncomplete(list, at, r.Copy.Daemon, "lacks "+w.Missing.Text(inventory.NameOf(r.Copy.Summary)))
-				}
-			}
-		}
-	}
-	return nil
-}
-
-func markIncomplete(list []*Content, at place, daemon, lack string) {
-	worstFirst := Verdicts()
-	for _, c := range list {
-		if c.listed(at) != nil && slices.Index(worstFirst, c.Verdict) > slices.Index(worstFirst, Incomplete) {
-			c.Verdict = Incomplete
-			c.Reason = fmt.Sprintf("no copy has all of its evicted files; the one at %s %s", daemon, lack)
-		}
-	}
 }
 
 // evictedPerPart bounds a row, and so a transaction.

@@ -1,90 +1,59 @@
 package copies
 
 import (
+	"cmp"
+	"slices"
+
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/folder"
 	"signalbox/store"
 )
 
-// sqlChecks are those of the evictions that have stored their files, and that no backup keeps.
-const sqlChecks = `FROM archive_evicted_checks k CROSS JOIN archive_evicted_files f ON f.job_no = k.job_no AND f.part = 0
+// outdatedTree is the copy_state of a row that is to be checked whatever its folder has.
+const outdatedTree = "outdated"
+
+const (
+	// sqlChecks are those of the evictions that have stored their files, and that no backup keeps.
+	sqlChecks = `FROM archive_evicted_checks k CROSS JOIN archive_evicted_files f ON f.job_no = k.job_no AND f.part = 0
 		CROSS JOIN archive_jobs j ON j.job_no = k.job_no
-	WHERE ` + sqlReleased + ` AND NOT ` + sqlIntoBackup
+		LEFT JOIN daemon_resources r ON r.daemon_no = k.daemon_no AND r.resource_id = k.resource_id AND r.absent = 0
+	WHERE ` + sqlReleased + ` AND NOT ` + sqlIntoBackup + ` AND k.daemon_no NOT IN (SELECT daemon_no FROM daemons d WHERE ` + sqlOnlyBackups + `)`
 
-const sqlWatched = `EXISTS (SELECT 1 FROM archive_given_up g WHERE g.job_no = k.job_no)`
-
-const sqlSearchNone = `9223372036854775807`
+	sqlWatched = `EXISTS (SELECT 1 FROM archive_given_up g WHERE g.job_no = k.job_no)`
+	sqlPending = `substr(k.copy_state, 1, 64) <> coalesce(r.tree, '')` // earlier releases stored more behind the fingerprint
+	sqlAlerts  = `length(k.missing) > length(k.dismissed)`
+	// sqlDue: its folder has changed, or another that may have the missing files.
+	sqlDue = `(` + sqlPending + ` OR ` + sqlAlerts + ` AND EXISTS (SELECT 1 FROM daemon_resources o
+		WHERE o.daemon_no = k.daemon_no AND o.changed_query >= k.search_from AND o.absent = 0 AND o.tree <> ''))`
+)
 
 func queryEvictedChecks(tx store.Reader, and string, args ...any) ([]evictedCheck, error) {
 	return store.All(tx, func(row *store.Row) (e evictedCheck, err error) {
-		err = row.Scan(&e.jobNo, &e.source.daemonNo, &e.source.resource, &e.name, &e.copy.daemonNo, &e.copy.resource, &e.copyState,
-			&e.alerts, &e.searchFrom, &e.isFirst, &e.watched)
+		err = row.Scan(&e.rowID, &e.jobNo, &e.source.daemonNo, &e.source.resource, &e.name, &e.copy.daemonNo, &e.copy.resource, &e.tree,
+			&e.isPending, &e.alerts, &e.watched, &e.searchFrom)
 		return e, err
-	}, `SELECT f.job_no, f.daemon_no, f.resource_id, j.title, k.daemon_no, k.resource_id, k.copy_state,
-			length(k.missing) > length(k.dismissed), coalesce(k.search_from, `+sqlSearchNone+`), k.is_first, `+sqlWatched+` `+sqlChecks+` AND `+and, args...)
+	}, `SELECT k.rowid, f.job_no, f.daemon_no, f.resource_id, j.title, k.daemon_no, k.resource_id, coalesce(r.tree, ''),
+			`+sqlPending+`, `+sqlAlerts+`, `+sqlWatched+`, coalesce(k.search_from, 0) `+sqlChecks+` AND `+and, args...)
 }
 
 // selectEvictedChecks reads those whose files are expected at a place.
 func selectEvictedChecks(tx store.Reader, at place) ([]evictedCheck, error) {
-	return queryEvictedChecks(tx, `k.daemon_no = ? AND k.resource_id = ?`, at.daemonNo, at.resource)
+	return queryEvictedChecks(tx, `k.daemon_no = ? AND k.resource_id = ? ORDER BY k.rowid`, at.daemonNo, at.resource)
 }
 
-// selectChangedChecks reads those of listed folders that have an absence, or another fingerprint than at their last check.
-func selectChangedChecks(tx store.Reader) ([]evictedCheck, error) {
-	return queryEvictedChecks(tx, `EXISTS (SELECT 1 FROM daemon_resources r
-		WHERE r.daemon_no = k.daemon_no AND r.resource_id = k.resource_id AND r.absent = 0 AND r.tree <> ''
-			AND (instr(k.copy_state, r.tree) = 0
-				OR EXISTS (SELECT 1 FROM archive_absences a WHERE a.daemon_no = k.daemon_no AND a.resource_id = k.resource_id)))`)
+// selectDueChecks reads one for each folder.
+func selectDueChecks(tx store.Reader, daemonNo int64) ([]evictedCheck, error) {
+	list, err := queryEvictedChecks(tx, `k.daemon_no = ? AND `+sqlDue+` ORDER BY k.resource_id, `+sqlAlerts+` DESC, k.search_from`, daemonNo)
+	return slices.CompactFunc(list, func(a, b evictedCheck) bool { return a.copy == b.copy }), err
 }
 
-// selectDueSearches reads those whose search has yet to end, or has new folders to look at.
-func selectDueSearches(tx store.Reader) ([]evictedCheck, error) {
-	return queryEvictedChecks(tx, `(k.search_from < 0 OR length(k.missing) > length(k.dismissed) AND EXISTS (SELECT 1 FROM daemon_resources r
-		WHERE r.daemon_no = k.daemon_no AND r.absent = 0 AND r.tree <> '' AND r.changed_query >= k.search_from))`)
-}
-
-// selectChangedFolders reads a daemon's folders with that changed_query or a later one.
-func selectChangedFolders(tx store.Reader, daemonNo, from int64) ([]candidate, error) {
-	return store.All(tx, func(row *store.Row) (c candidate, err error) {
-		c.listedFolder = &listedFolder{}
-		var summary []byte
-		if err = row.Scan(&c.daemon.No, &c.daemon.ID, &c.online, &summary, &c.changed); err == nil {
-			c.summary, err = readSummary(summary)
-		}
-		return c, err
-	}, `SELECT d.daemon_no, d.id, d.online, r.summary, r.changed_query FROM daemon_resources r CROSS JOIN daemons d USING (daemon_no)
-		WHERE r.daemon_no = ? AND r.changed_query >= ? AND r.absent = 0 AND r.tree <> '' AND r.infohash_v1 = '' AND r.infohash_v2 = ''`,
-		daemonNo, from)
-}
-
-func selectOnline(tx store.Reader, daemonNo int64) (d archive.DaemonRef, online bool, err error) {
-	_, err = store.Found(tx.QueryRow(`SELECT daemon_no, id, online FROM daemons WHERE daemon_no = ? AND forgotten_at IS NULL`,
-		daemonNo).Scan(&d.No, &d.ID, &online))
-	return d, online, err
-}
-
-// insertEvictedCheck expects the files of an eviction in the copy that it has verified.
-func insertEvictedCheck(tx *store.Tx, jobNo int64, kept *pb.ResourceRef, isFirst bool) error {
-	return exec(tx, `INSERT INTO archive_evicted_checks (job_no, daemon_no, resource_id, copy_state, missing, dismissed, is_first, search_from)
-		SELECT job_no, target_daemon_no, ?2, ?3, x'', x'', ?4, iif(NOT ?4 OR EXISTS (SELECT 1 FROM daemon_resources
-			WHERE daemon_no = target_daemon_no AND resource_id = ?2 AND absent = 0), NULL, -1)
-		FROM archive_jobs WHERE job_no = ?1 AND target_daemon_no IS NOT NULL
-			AND NOT EXISTS (SELECT 1 FROM archive_evicted_checks WHERE job_no = ?1)`,
-		jobNo, kept.GetResourceId(), folderState(kept.GetIdentity(), 0, 0), isFirst)
-}
-
-// startSearches has the evicted files looked for that were expected in a folder which has left its place.
-func startSearches(tx *store.Tx, at place) (some bool, err error) {
-	res, err := tx.Exec(`UPDATE archive_evicted_checks SET search_from = -1
-		WHERE daemon_no = ? AND resource_id = ? AND search_from IS NOT -1 AND copy_state <> ''`, at.daemonNo, at.resource)
-	return err == nil && res.RowsAffected() > 0, err
-}
-
-// renewRestoredChecks is for an eviction whose missing files may be back at their source.
-func renewRestoredChecks(tx *store.Tx, jobNo int64) error {
-	return exec(tx, `UPDATE archive_evicted_checks SET copy_state = iif(copy_state = '', '', 'outdated'),
-		search_from = iif(copy_state = '', -1, search_from) WHERE job_no = ? AND length(missing) > 0`, jobNo)
+// selectDaemonsToCheck reads the online ones that have due checks.
+func selectDaemonsToCheck(tx store.Reader) ([]archive.DaemonRef, error) {
+	return store.All(tx, func(row *store.Row) (d archive.DaemonRef, err error) {
+		err = row.Scan(&d.No, &d.ID)
+		return d, err
+	}, `SELECT daemon_no, id `+tracingDaemons+` AND daemon_no IN (SELECT k.daemon_no `+sqlChecks+` AND `+sqlDue+`)`)
 }
 
 // selectWatchedChecks reads those that a policy reports on. It leaves out an eviction if one of its folders has been evicted from
@@ -95,42 +64,31 @@ func selectWatchedChecks(tx store.Reader) ([]evictedCheck, error) {
 		WHERE m.job_no = k.job_no AND o.job_no > k.job_no AND `+sqlReleased+`)`)
 }
 
-// sqlShareRows are several if files have come to a folder since its last check.
-const sqlShareRows = `FROM archive_evicted_checks WHERE job_no = ? AND daemon_no = ? AND resource_id = ?`
-
-func selectMissingFiles(tx store.Reader, e evictedCheck) ([]folder.File, error) {
-	return queryEvicted(tx, `SELECT missing `+sqlShareRows, e.jobNo, e.copy.daemonNo, e.copy.resource)
+func selectShareList(tx store.Reader, e evictedCheck, column string) ([]folder.File, error) {
+	return queryEvicted(tx, `SELECT `+column+` FROM archive_evicted_checks WHERE rowid = ?`, e.rowID)
 }
 
-func selectDismissedFiles(tx store.Reader, e evictedCheck) ([]folder.File, error) {
-	return queryEvicted(tx, `SELECT dismissed `+sqlShareRows, e.jobNo, e.copy.daemonNo, e.copy.resource)
-}
-
-func selectEdits(tx store.Reader, e evictedCheck) ([]folder.File, error) {
-	return queryEvicted(tx, `SELECT edits `+sqlShareRows, e.jobNo, e.copy.daemonNo, e.copy.resource)
-}
-
-// selectShare reads the stored lists of a share.
-func selectShare(tx store.Reader, s *share) (err error) {
-	if s.missing, err = selectMissingFiles(tx, s.evictedCheck); err != nil {
-		return err
+func selectShare(tx store.Reader, e evictedCheck) (s share, err error) {
+	for column, list := range map[string]*[]folder.File{"share": &s.files, "missing": &s.missing, "dismissed": &s.dismissed, "edits": &s.edits} {
+		files, failure := selectShareList(tx, e, column)
+		*list, err = files, cmp.Or(err, failure)
 	}
-	if s.dismissed, err = selectDismissedFiles(tx, s.evictedCheck); err != nil {
-		return err
-	}
-	if s.edits, err = selectEdits(tx, s.evictedCheck); err != nil {
-		return err
-	}
-	s.files, err = queryEvicted(tx, `SELECT share `+sqlShareRows+` AND share IS NOT NULL`, s.jobNo, s.copy.daemonNo, s.copy.resource)
-	s.whole = len(s.files) == 0
-	return err
+	return s, err
 }
 
-// DismissReported is for a policy that stops reporting on the evictions of a key, or on all for "". The files that are missing now
-// raise no alert afterwards. The others stay expected.
-func DismissReported(tx *store.Tx, policyNo int64, key string) error {
-	return exec(tx, `UPDATE archive_evicted_checks SET dismissed = missing
-		WHERE job_no IN (SELECT job_no FROM archive_given_up WHERE batch_no = ? AND ? IN ('', content))`, policyNo, key)
+// insertFirstCheck expects the files of an eviction in the copy that it has verified.
+func insertFirstCheck(tx *store.Tx, jobNo int64, kept *pb.ResourceRef) error {
+	return exec(tx, `INSERT INTO archive_evicted_checks (job_no, daemon_no, resource_id, copy_state, missing, dismissed)
+		SELECT job_no, target_daemon_no, ?2, ?3, x'', x'' FROM archive_jobs
+		WHERE job_no = ?1 AND target_daemon_no IS NOT NULL AND NOT EXISTS (SELECT 1 FROM archive_evicted_checks WHERE job_no = ?1)`,
+		jobNo, kept.GetResourceId(), kept.GetIdentity().GetTreeFingerprint())
+}
+
+func insertShare(tx *store.Tx, key shareKey, s *share, searchFrom int64) error {
+	return exec(tx, `INSERT INTO archive_evicted_checks (job_no, daemon_no, resource_id, copy_state, search_from, share, missing, dismissed, edits)
+		VALUES (?, ?, ?, ?, ?, nullif(?, x''), coalesce(?, x''), coalesce(?, x''), coalesce(?, x''))`,
+		key.jobNo, key.at.daemonNo, key.at.resource, key.tree, searchFrom, folder.Encode(s.files), folder.Encode(s.missing),
+		folder.Encode(s.dismissed), folder.Encode(s.edits))
 }
 
 // deleteEvictedChecks deletes those that selectEvictedChecks reads.
@@ -139,18 +97,20 @@ func deleteEvictedChecks(tx *store.Tx, at place) error {
 		at.daemonNo, at.resource)
 }
 
-// insertOutcome stores the outcome of a check. The dismissed files must be among the missing ones.
-func insertOutcome(tx *store.Tx, jobNo int64, o *outcome) error {
-	var share any
-	if !o.whole {
-		share = folder.Encode(o.files)
-	}
-	return exec(tx, `INSERT INTO archive_evicted_checks (job_no, daemon_no, resource_id, copy_state, search_from, missing, dismissed, share, edits)
-		VALUES (?, ?, ?, ?, nullif(?, `+sqlSearchNone+`), coalesce(?, x''), coalesce(?, x''), ?, coalesce(?, x''))`,
-		jobNo, o.at.daemonNo, o.at.resource, o.state, o.searchFrom, folder.Encode(o.missing), folder.Encode(o.dismissed), share,
-		folder.Encode(o.edits))
+// renewRestoredChecks is for an eviction whose missing files may be back at their source.
+func renewRestoredChecks(tx *store.Tx, jobNo int64) error {
+	return exec(tx, `UPDATE archive_evicted_checks SET copy_state = ? WHERE job_no = ? AND length(missing) > 0`, outdatedTree, jobNo)
 }
 
-func dismissMissingFiles(tx *store.Tx, at place) error {
-	return exec(tx, `UPDATE archive_evicted_checks SET dismissed = missing WHERE daemon_no = ? AND resource_id = ?`, at.daemonNo, at.resource)
+// dismissEvicted accepts the loss of the evicted files that are missing from the absent copies of some content.
+func dismissEvicted(tx *store.Tx, key string) error {
+	return exec(tx, `UPDATE archive_evicted_checks SET dismissed = missing
+		WHERE (daemon_no, resource_id) IN (SELECT daemon_no, resource_id FROM archive_absences WHERE content = ? AND state <> 'unconfirmed')`, key)
+}
+
+// DismissReported is for a policy that stops reporting on the evictions of a key, or on all for "". The files that are missing now
+// raise no alert afterwards. The others stay expected.
+func DismissReported(tx *store.Tx, policyNo int64, key string) error {
+	return exec(tx, `UPDATE archive_evicted_checks SET dismissed = missing
+		WHERE job_no IN (SELECT job_no FROM archive_given_up WHERE batch_no = ? AND ? IN ('', content))`, policyNo, key)
 }

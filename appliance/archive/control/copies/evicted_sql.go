@@ -11,16 +11,20 @@ import (
 // SQLByHand selects the jobs, as j, that no policy has made.
 const SQLByHand = `(j.request ->> '$.origin.policy' IS NULL)`
 
-const sqlEvictions = `SELECT f.job_no, f.daemon_no, f.resource_id, j.title FROM archive_evicted_files f CROSS JOIN archive_jobs j USING (job_no)
-	WHERE f.part = 0 AND ` + sqlReleased
+const (
+	sqlEvictedFolders = `SELECT f.job_no, f.daemon_no, f.resource_id, j.title FROM archive_evicted_files f CROSS JOIN archive_jobs j USING (job_no)
+		WHERE f.part = 0`
+	sqlEvictions = sqlEvictedFolders + ` AND ` + sqlReleased
+)
 
 func scanEviction(row *store.Row) (e eviction, err error) {
 	err = row.Scan(&e.jobNo, &e.source.daemonNo, &e.source.resource, &e.name)
 	return e, err
 }
 
-func selectEvictions(tx store.Reader) ([]eviction, error) {
-	return store.All(tx, scanEviction, sqlEvictions)
+// selectEvictionsLeaving reads those of a daemon that have released their files, or are about to.
+func selectEvictionsLeaving(tx store.Reader, daemonNo int64) ([]eviction, error) {
+	return store.All(tx, scanEviction, sqlEvictedFolders+` AND f.daemon_no = ? AND (`+sqlReleased+` OR j.`+jobsql.Evict+` AND j.`+jobsql.Open+`)`, daemonNo)
 }
 
 func selectEvictionsFrom(tx store.Reader, source place) ([]eviction, error) {
@@ -64,13 +68,10 @@ func unwatchEviction(tx *store.Tx, jobNo int64) error {
 	return exec(tx, `DELETE FROM archive_comparisons WHERE job_no = ?`, jobNo)
 }
 
-// selectLackingEvictions reads the keys of the evictions that a policy checks, and of which some copy lacks files.
-func selectLackingEvictions(tx store.Reader) ([]string, error) {
-	return store.All(tx, func(row *store.Row) (key string, err error) {
-		err = row.Scan(&key)
-		return key, err
-	}, `SELECT DISTINCT g.content FROM archive_given_up g CROSS JOIN archive_comparisons c USING (content, job_no)
-		CROSS JOIN archive_jobs j USING (job_no) WHERE c.behind_since IS NOT NULL AND `+sqlReleased+` AND NOT `+sqlIntoBackup)
+// selectEvictedKey reads the key by which policies check an eviction.
+func selectEvictedKey(tx store.Reader, jobNo int64) (key string, err error) {
+	err = tx.QueryRow(`SELECT content FROM archive_given_up WHERE job_no = ?`, jobNo).Scan(&key)
+	return key, err
 }
 
 // sqlReleased selects the evictions, as j, that have released their files and were not restored.

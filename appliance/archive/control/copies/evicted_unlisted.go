@@ -7,10 +7,13 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/google/uuid"
+
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/files/folder"
+	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 
@@ -19,9 +22,10 @@ import (
 
 // unlistedEviction is an eviction of a folder without a list of its files.
 type unlistedEviction struct {
-	jobNo, sourceNo, keeperNo int64
-	inTrash                   bool
-	def                       *pb.JobDefinition
+	jobNo, sourceNo int64
+	keeper          uuid.UUID
+	inTrash         bool
+	def             *pb.JobDefinition
 }
 
 // listPastEvictions tries each once after a start, as soon as its copy can be read. It returns how many are to be tried again soon.
@@ -30,8 +34,7 @@ func (c *comparer) listPastEvictions(ctx context.Context) (left int, err error) 
 		err := c.listEviction(ctx, e)
 		refused, _ := errors.AsType[*inventory.QueryError](err)
 		switch {
-		case errors.Is(err, errOffline):
-		case err == nil, refused != nil && !archive.Retryable(refused.Detail.GetCode()):
+		case err == nil, refused == nil && fault.Is(err, fault.NotFound), refused != nil && !archive.Retryable(refused.Detail.GetCode()):
 			c.unlisted = slices.DeleteFunc(c.unlisted, func(other *unlistedEviction) bool { return other == e })
 		case unanswered(err):
 			left++
@@ -43,15 +46,7 @@ func (c *comparer) listPastEvictions(ctx context.Context) (left int, err error) 
 }
 
 func (c *comparer) listEviction(ctx context.Context, e *unlistedEviction) error {
-	var keeper archive.DaemonRef
-	var online bool
-	if err := c.store.View(ctx, func(tx store.Reader) (err error) {
-		keeper, online, err = selectOnline(tx, e.keeperNo)
-		return err
-	}); err != nil || !online {
-		return firstError(err, errOffline)
-	}
-	files, err := c.releasedFiles(ctx, e, keeper, e.def.GetEviction().GetTargetCommit().GetResource().GetResourceId())
+	files, err := c.releasedFiles(ctx, e)
 	if err != nil || len(files) == 0 {
 		return err
 	}
@@ -59,16 +54,12 @@ func (c *comparer) listEviction(ctx context.Context, e *unlistedEviction) error 
 }
 
 // releasedFiles reads a tree, and returns nothing unless it is the one that was evicted.
-func (c *comparer) releasedFiles(ctx context.Context, e *unlistedEviction, keeper archive.DaemonRef, id string) ([]folder.File, error) {
-	q := &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE, ResourceIds: []string{id}}
-	_, wait, err := c.o.Inventory.Query(ctx, keeper.ID, q, pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT)
-	if err == nil {
-		_, err = wait(ctx)
-	}
-	if err != nil {
+func (c *comparer) releasedFiles(ctx context.Context, e *unlistedEviction) ([]folder.File, error) {
+	id := e.def.GetEviction().GetTargetCommit().GetResource().GetResourceId()
+	if err := c.query(ctx, e.keeper, treeOf(id), pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT); err != nil {
 		return nil, err
 	}
-	tree, err := c.o.Inventory.Tree(ctx, keeper.ID, id)
+	tree, err := c.o.Inventory.Tree(ctx, e.keeper, id)
 	if err != nil || KeyOf(tree.Header.GetResource().GetIdentity()) != KeyOf(e.def.GetSource().GetIdentity()) {
 		return nil, err
 	}
@@ -113,6 +104,6 @@ func (c *comparer) storeReleased(ctx context.Context, e *unlistedEviction, files
 			}
 		}
 		tx.Hint(func() { c.o.Hub.Wake(ComparisonsKey{}) })
-		return insertEvictedCheck(tx, e.jobNo, e.def.GetEviction().GetTargetCommit().GetResource(), true)
+		return expectEvicted(tx, e.jobNo, e.def)
 	})
 }

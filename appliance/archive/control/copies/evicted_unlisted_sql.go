@@ -13,13 +13,14 @@ func selectUnlistedEvictions(tx store.Reader) ([]*unlistedEviction, error) {
 	return store.All(tx, func(row *store.Row) (*unlistedEviction, error) {
 		var stored []byte
 		e := &unlistedEviction{def: &pb.JobDefinition{}}
-		err := row.Scan(&e.jobNo, &e.sourceNo, &e.keeperNo, &e.inTrash, &stored)
+		err := row.Scan(&e.jobNo, &e.sourceNo, &e.keeper, &e.inTrash, &stored)
 		if err == nil {
 			_, err = archive.ReadStored(stored, e.def)
 		}
 		return e, err
-	}, `SELECT j.job_no, j.source_daemon_no, j.target_daemon_no,  j.`+jobsql.Open+`, j.definition FROM archive_jobs j
-		WHERE `+sqlReleased+` AND j.source_daemon_no IS NOT NULL AND j.target_daemon_no IS NOT NULL AND j.request ->> 'resource_id' LIKE 'tree:%'
+	}, `SELECT j.job_no, j.source_daemon_no, d.id, j.`+jobsql.Open+`, j.definition
+		FROM archive_jobs j CROSS JOIN daemons d ON d.daemon_no = j.target_daemon_no AND d.forgotten_at IS NULL
+		WHERE `+sqlReleased+` AND j.source_daemon_no IS NOT NULL AND j.request ->> 'resource_id' LIKE 'tree:%'
 			AND NOT EXISTS (SELECT 1 FROM archive_evicted_files f WHERE f.job_no = j.job_no)
 			AND (j.`+jobsql.Open+` OR j.job_no IN (SELECT job_no FROM archive_given_up))
 			AND NOT EXISTS (SELECT 1 FROM archive_jobs back WHERE back.job_no > j.job_no AND back.`+jobsql.Transfer+`

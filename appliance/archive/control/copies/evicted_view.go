@@ -1,10 +1,13 @@
 package copies
 
 import (
+	"encoding/hex"
+	"fmt"
 	"path"
 	"slices"
-	"strings"
+	"time"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/folder"
 	"signalbox/store"
@@ -16,117 +19,119 @@ type Whereabouts struct {
 	ResourceIDs []string // of the listed folders that are expected to have them
 	// Pending: a folder has changed or left its place since its last check.
 	Pending bool
-	// Checked: all are as they were checked, some are listed, and they lack only the Missing files.
-	Checked bool
-	Missing folder.Group
-	// LostEdits are those of the Missing files that had replaced evicted ones. No comparison by name misses them.
-	LostEdits folder.Group
 
-	lacking []place // the folders that lack files
+	missing []folder.File
 }
+
+// Checked reports that some of the folders are listed, and that they lack only the Missing files.
+func (w Whereabouts) Checked() bool { return !w.Pending && len(w.ResourceIDs) > 0 }
+
+// Missing are the files that no folder of the daemon has.
+func (w Whereabouts) Missing() folder.Group { return groupOf(w.missing) }
 
 // WatchedEvictions reads the whereabouts of the evictions that policies report on, by job.
 func WatchedEvictions(tx store.Reader) (map[int64]Whereabouts, error) {
 	checks, err := selectWatchedChecks(tx)
-	if err != nil {
-		return nil, err
-	}
-	byJob := map[int64][]evictedCheck{}
+	all := map[int64]Whereabouts{}
 	for _, e := range checks {
-		byJob[e.jobNo] = append(byJob[e.jobNo], e)
-	}
-	all := make(map[int64]Whereabouts, len(byJob))
-	for jobNo, list := range byJob {
-		if all[jobNo], err = whereaboutsOf(tx, list); err != nil {
+		missing, err := selectShareList(tx, e, "missing")
+		if err != nil {
 			return nil, err
 		}
+		w := all[e.jobNo]
+		w.DaemonNo, w.Pending = e.copy.daemonNo, w.Pending || e.isPending
+		if e.tree != "" {
+			w.ResourceIDs = append(w.ResourceIDs, e.copy.resource)
+		}
+		w.missing = append(w.missing, missing...)
+		all[e.jobNo] = w
 	}
-	return all, nil
+	return all, err
 }
 
-func whereaboutsOf(tx store.Reader, checks []evictedCheck) (w Whereabouts, err error) {
-	var missing, edits []folder.File
+// markLostEvictions makes a folder incomplete that lacks files of a policy's eviction, however well its copies agree, unless another
+// copy has them all.
+func markLostEvictions(tx store.Reader, list []*Content, now time.Time) error {
+	checks, err := queryEvictedChecks(tx, sqlWatched+` AND length(k.missing) > 0`)
+	worstFirst := Verdicts()
 	for _, e := range checks {
-		now, listed, err := selectSummary(tx, e.copy)
+		key, err := selectEvictedKey(tx, e.jobNo)
 		if err != nil {
-			return w, err
+			return err
 		}
-		w.DaemonNo = e.copy.daemonNo
-		if listed && hasTree(now) {
-			w.Pending = w.Pending || !e.isOf(now)
-			w.ResourceIDs = append(w.ResourceIDs, e.copy.resource)
-		} else {
-			w.Pending = w.Pending || e.copyState != ""
-		}
-		more, err := selectMissingFiles(tx, e)
+		evicted, err := byKey(tx, key, now, 0)
 		if err != nil {
-			return w, err
+			return err
 		}
-		if len(more) == 0 {
+		if evicted != nil && evicted.Under(0).Independent() > 0 {
 			continue
 		}
-		missing = append(missing, more...)
-		w.lacking = append(w.lacking, e.copy)
-		if more, err = selectEdits(tx, e); err != nil {
-			return w, err
+		missing, err := selectShareList(tx, e, "missing")
+		if err != nil {
+			return err
 		}
-		edits = append(edits, more...)
+		for _, c := range list {
+			if x := c.listed(e.copy); x != nil && slices.Index(worstFirst, c.Verdict) > slices.Index(worstFirst, Incomplete) {
+				c.Verdict = Incomplete
+				c.Reason = fmt.Sprintf("no copy has all of its evicted files; the one at %s lacks %s", x.Daemon, groupOf(missing).Text(e.name))
+			}
+		}
 	}
-	if w.Checked = !w.Pending && len(w.ResourceIDs) > 0; w.Checked {
-		folder.Sort(missing)
-		folder.Sort(edits)
-		missing = slices.Compact(missing)
-		w.Missing = groupOf(missing)
-		w.LostEdits = groupOf(without(missing, func(f folder.File) bool { return !folder.Contains(edits, f) }))
-	}
-	return w, nil
+	return err
 }
 
-// isOf reports a folder that has the files which it had at the last check.
-func (e evictedCheck) isOf(s *pb.ResourceSummary) bool {
-	return strings.HasPrefix(e.copyState, s.GetResource().GetIdentity().GetTreeFingerprint())
-}
-
+// groupOf counts a file and its edit once.
 func groupOf(files []folder.File) (g folder.Group) {
-	for _, f := range files {
+	folder.Sort(files)
+	for _, f := range slices.CompactFunc(slices.Clone(files), func(a, b folder.File) bool { return a.Path == b.Path }) {
 		g.Add(f.Path, f.Size)
 	}
 	return g
-}
-
-// lostEvicted returns the evicted files that the alert about a lacking copy is about.
-func (a *absence) lostEvicted(tx store.Reader) (g folder.Group, err error) {
-	if a.state != lacking {
-		return g, nil
-	}
-	lost, err := lostEvictedAt(tx, a.place)
-	return groupOf(lost), err
 }
 
 // lostEvictedAt returns the evicted files that a folder lacks and that nobody has dismissed. Each path begins with the folder that the
 // file was evicted from, because another file may have its name in the present one.
 func lostEvictedAt(tx store.Reader, at place) (lost []folder.File, err error) {
 	checks, err := selectEvictedChecks(tx, at)
-	if err != nil {
-		return nil, err
-	}
-	for _, e := range checks {
-		if !e.alerts {
-			continue
-		}
-		missing, err := selectMissingFiles(tx, e)
+	for _, e := range slices.DeleteFunc(checks, func(e evictedCheck) bool { return !e.alerts }) {
+		s, err := selectShare(tx, e)
 		if err != nil {
 			return nil, err
 		}
-		dismissed, err := selectDismissedFiles(tx, e)
-		if err != nil {
-			return nil, err
-		}
-		for _, f := range except(missing, dismissed) {
+		for _, f := range except(s.missing, s.dismissed) {
 			f.Path = path.Join(e.name, f.Path)
 			lost = append(lost, f)
 		}
 	}
-	folder.Sort(lost)
-	return slices.Compact(lost), nil
+	return lost, err
+}
+
+// lacksEvicted reports a folder with missing files that no policy reports and nobody has dismissed.
+func lacksEvicted(tx store.Reader, at place) (bool, error) {
+	checks, err := selectEvictedChecks(tx, at)
+	return slices.ContainsFunc(checks, func(e evictedCheck) bool { return e.alerts && !e.watched }), err
+}
+
+// reportsEvicted says whether an absence is the one to raise the alert about the evicted files that its folder lacks. Each later change
+// of the folder is an absence too, and bit rot has an alert of its own.
+func (a *absence) reportsEvicted(tx store.Reader, now *pb.ResourceSummary, report *pb.CopyReport) (bool, error) {
+	if isLacking, err := lacksEvicted(tx, a.place); err != nil || !isLacking || a.alert != "" {
+		return isLacking, err
+	}
+	here, err := selectAbsencesAt(tx, a.place)
+	if err != nil || slices.ContainsFunc(here, func(b *absence) bool { return b.alert != "" }) {
+		return false, err
+	}
+	if report.GetRottenCount() == 0 {
+		return now.GetReadState() != stateTouched, nil // all sizes and mtimes are as read, so a report will follow
+	}
+	lost, err := lostEvictedAt(tx, a.place)
+	unnamed := int(report.GetRottenCount()) // a report names only its first findings
+	for _, finding := range report.GetFindings() {
+		if archive.IsRot(finding.GetKind()) {
+			lost = slices.DeleteFunc(lost, func(f folder.File) bool { return hex.EncodeToString(f.Digest[:]) == finding.GetSha256() })
+			unnamed--
+		}
+	}
+	return len(lost) > unnamed, err
 }

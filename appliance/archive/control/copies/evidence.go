@@ -73,7 +73,7 @@ func (s *Service) learn(tx *store.Tx, d done, news bool) error {
 		return setChanged(tx, source, restored)
 	case pb.JobStep_JOB_STEP_RELEASE:
 		if news {
-			if err := cmp.Or(markGone(tx, source), watchEviction(tx, j.no, j.def), expectEvicted(tx, j)); err != nil {
+			if err := cmp.Or(markGone(tx, source), watchEviction(tx, j.no, j.def), expectEvicted(tx, j.no, j.def)); err != nil {
 				return err
 			}
 		}

@@ -65,7 +65,7 @@ func (s *Service) Losses(ctx context.Context) (list []Loss, err error) {
 				return err
 			}
 			age := tx.Now().Sub(a.since).Abs()
-			isRecent := age < tidyTime || a.isTree() && hashing[a.daemonNo] && age < maxSearchWait
+			isRecent := age < tidyTime || a.isTree() && hashing[a.daemonNo] && age < maxHashingWait
 			list = append(list, Loss{Alert: a.alert, DaemonNo: a.daemonNo, Key: a.key, Name: inventory.NameOf(a.was), Gone: a.state == gone,
 				Since: a.since, Restore: jobs[a.key], MayBeMoved: a.state == gone && isRecent, Eviction: eviction, LaterAt: laterAt})
 		}
@@ -80,14 +80,11 @@ func laterVersionAt(tx store.Reader, a *absence) (daemonNo int64, err error) {
 	if a.alert != AlertLost || !a.isTree() {
 		return 0, nil
 	}
-	for _, hasLeftSource := range []func() (bool, error){
-		func() (bool, error) { return outlivesSource(tx, a) },
-		func() (bool, error) { return keepsWatchedEviction(tx, a.place) },
-		func() (bool, error) { return keepsUnwatchedEviction(tx, a.place) },
-	} {
-		if left, err := hasLeftSource(); err != nil || left {
-			return 0, err
-		}
+	if outlives, err := outlivesSource(tx, a); err != nil || outlives {
+		return 0, err
+	}
+	if keeps, err := keepsEviction(tx, a.place); err != nil || keeps {
+		return 0, err
 	}
 	source, err := selectOrigin(tx, a.place)
 	if err != nil {

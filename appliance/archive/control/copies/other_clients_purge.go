@@ -86,11 +86,7 @@ func (s *Service) askAbout(ctx context.Context, m *Machine, torrents []*pb.Resou
 		for _, t := range some {
 			q.ResourceIds = append(q.ResourceIds, t.GetResource().GetResourceId())
 		}
-		_, wait, err := s.o.Inventory.Query(ctx, m.ID, q, pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT)
-		if err != nil {
-			return err
-		}
-		if _, err := wait(ctx); err != nil {
+		if err := s.query(ctx, m.ID, q, pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT); err != nil {
 			return err
 		}
 	}

@@ -62,7 +62,7 @@ type Service struct {
 
 	comparing chan struct{}             // held while folders are compared
 	fetches   map[place]listingAttempts // under comparing: of trees that daemons could not give
-	searches  map[place]*search         // under comparing: those that need another pass
+	undecided map[place]undecided       // under comparing: of evicted files
 	unlisted  []*unlistedEviction       // under comparing: those that are still to be tried
 }
 
@@ -71,7 +71,7 @@ type outdatedKey struct{}
 
 // New makes a Service. Start must be called before daemons may register, and Run runs beside it.
 func New(store store.Lane, o Options) *Service {
-	return &Service{store: store, o: o, comparing: make(chan struct{}, 1), fetches: map[place]listingAttempts{}, searches: map[place]*search{}}
+	return &Service{store: store, o: o, comparing: make(chan struct{}, 1), fetches: map[place]listingAttempts{}, undecided: map[place]undecided{}}
 }
 
 // Start learns from the jobs of a database that kept less about copies.
@@ -158,21 +158,17 @@ func (s *Service) ask(ctx context.Context, d archive.DaemonRef) error {
 	}); err != nil || len(list) == 0 {
 		return err
 	}
-	q := &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES}
+	q := resources()
 	for _, c := range list {
 		q.ResourceIds = append(q.ResourceIds, c.resource)
 	}
 	asked := s.o.Clock.Now()
 	// For this purpose a daemon does not pass over content that it has still to read, which would then count as gone.
-	_, wait, err := s.o.Inventory.Query(ctx, d.ID, q, pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT)
-	if err == nil {
-		_, err = wait(ctx)
-	}
-	if err != nil {
+	if err := s.query(ctx, d.ID, q, pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT); err != nil {
 		return err
 	}
 	var current int
-	err = s.store.Update(ctx, "copies are current", func(tx *store.Tx) error {
+	err := s.store.Update(ctx, "copies are current", func(tx *store.Tx) error {
 		current = 0
 		for _, c := range list {
 			if err := s.noteNeverListed(tx, place{d.No, c.resource}, asked); err != nil {
@@ -196,3 +192,21 @@ func (s *Service) ask(ctx context.Context, d archive.DaemonRef) error {
 }
 
 var errHashing = fault.New(fault.Unavailable, "the daemon is still hashing")
+
+// query waits until the inventory has a daemon's answer.
+func (s *Service) query(ctx context.Context, daemon uuid.UUID, q *pb.InventoryQuery, purpose pb.InventoryPurpose) error {
+	_, wait, err := s.o.Inventory.Query(ctx, daemon, q, purpose)
+	if err == nil {
+		_, err = wait(ctx)
+	}
+	return err
+}
+
+// resources asks for all if no ID is given.
+func resources(ids ...string) *pb.InventoryQuery {
+	return &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES, ResourceIds: ids}
+}
+
+func treeOf(id string) *pb.InventoryQuery {
+	return &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE, ResourceIds: []string{id}}
+}

@@ -1,6 +1,8 @@
 package inventory
 
 import (
+	"slices"
+
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/store"
 )
@@ -15,6 +17,11 @@ type Unhashed struct {
 
 // Count is how many resources there are.
 func (u Unhashed) Count() int { return len(u.Named) + u.Others }
+
+// MayHave reports whether a resource may be one of them.
+func (u Unhashed) MayHave(resourceID string) bool {
+	return u.Others > 0 || slices.ContainsFunc(u.Named, func(r *pb.ResourceSummary) bool { return r.GetResource().GetResourceId() == resourceID })
+}
 
 // SelectUnhashed returns what the last full list of a daemon left out, but for what the daemon has listed since.
 func SelectUnhashed(tx store.Reader, daemonNo int64) (u Unhashed, err error) {

@@ -86,7 +86,7 @@ func (w *world) unlistedFolder(a attempt, c *copies.Content) int64 {
 	if commit := w.commits.OfJob(a.jobNo); commit != nil && a.state == batch.Done && !w.vanished(a, a.targetNo) {
 		made := w.folders.byID[spot{a.targetNo, commit.Copy.GetResourceId()}]
 		switch {
-		case made.Copy == nil && (w.listed[a.targetNo].Before(a.endedAt) || mayBeHashing(w.unhashed[a.targetNo], commit.Copy.GetResourceId())),
+		case made.Copy == nil && (w.listed[a.targetNo].Before(a.endedAt) || w.unhashed[a.targetNo].MayHave(commit.Copy.GetResourceId())),
 			made.Copy != nil && made.Copy.SeenAt.Before(a.endedAt) && (made.Content.Key != copies.KeyOf(commit.Copy.GetIdentity()) || !made.Copy.Complete):
 			return a.targetNo
 		}

@@ -12,9 +12,6 @@ import (
 // locate revises the decision about evicted files that no copy has under their old names, by what the check by content has found.
 // It changes only what the policy reports: steps go by names, so no job rests on it.
 func (pl *planner) locate(d Decision, c *copies.Content) Decision {
-	if d.Verdict == Met {
-		return pl.missEdits(d)
-	}
 	if d.Verdict != Unmet || d.Copies > 0 || d.Step != nil || d.corrupt || pl.p.source(c) != nil || pl.trouble(c) != "" {
 		return d
 	}
@@ -28,7 +25,7 @@ func (pl *planner) locate(d Decision, c *copies.Content) Decision {
 			continue
 		}
 		at := pl.whereabouts[g.jobNo]
-		if !at.Checked {
+		if !at.Checked() {
 			return d
 		}
 		for _, id := range at.ResourceIDs {
@@ -38,8 +35,8 @@ func (pl *planner) locate(d Decision, c *copies.Content) Decision {
 			}
 			names = append(names, inventory.NameOf(keeper.Summary))
 		}
-		if at.Missing.Count > 0 {
-			d.Why = fmt.Sprintf(lostEvicted, keeper.Daemon, "lacks "+at.Missing.Text(g.name))
+		if missing := at.Missing(); missing.Count > 0 {
+			d.Why = fmt.Sprintf(lostEvicted, keeper.Daemon, "lacks "+missing.Text(g.name))
 			return d
 		}
 	}
@@ -55,17 +52,6 @@ func (pl *planner) locate(d Decision, c *copies.Content) Decision {
 	}
 	d.unplaced = true
 	d.Why += ", but the policy needs them under their old names to keep its other copies" + forgetAdvice
-	return d
-}
-
-// missEdits makes content unmet that has lost files which had replaced evicted ones.
-func (pl *planner) missEdits(d Decision) Decision {
-	for _, g := range pl.givenUp[d.Key] {
-		if at := pl.whereabouts[g.jobNo]; g.policyNo == pl.p.No && at.LostEdits.Count > 0 && pl.machines[at.DaemonNo] != nil {
-			d.Verdict, d.unplaced = Unmet, true
-			d.Why = fmt.Sprintf(lostEvicted, pl.machines[at.DaemonNo].Name, "lacks "+at.LostEdits.Text(g.name))
-		}
-	}
 	return d
 }
 

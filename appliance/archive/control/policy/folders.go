@@ -47,7 +47,7 @@ func (w *world) indexFolders(rows []*copies.Comparison) {
 		}
 		of, at := sourceResource{r.PolicyNo, r.ResourceID}, spot{r.CopyDaemonNo, r.CopyResourceID}
 		f.bySource[of], f.byCopy[at] = append(f.bySource[of], r), append(f.byCopy[at], r)
-		if f.byID[spot{r.DaemonNo, r.ResourceID}].Copy == nil && f.byID[at].Copy != nil && !mayBeHashing(w.unhashed[r.DaemonNo], r.ResourceID) {
+		if f.byID[spot{r.DaemonNo, r.ResourceID}].Copy == nil && f.byID[at].Copy != nil && !w.unhashed[r.DaemonNo].MayHave(r.ResourceID) {
 			f.orphans[r.PolicyNo] = append(f.orphans[r.PolicyNo], r)
 		}
 	}
@@ -101,7 +101,7 @@ func (pl *planner) updateCopy(c *copies.Content, from *copies.Copy, old copies.M
 		}
 		return outcome{}
 	}
-	s.Bytes = r.NewBytes
+	s.Bytes = r.Missing.Bytes
 	switch {
 	case !r.Adopted:
 		return problemf("%s: it %s; move it away, or rename the folder at its source", other, r.Lack(c.Name))

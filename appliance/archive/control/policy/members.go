@@ -5,10 +5,8 @@ import (
 	"strings"
 	"time"
 
-	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
-	"signalbox/appliance/archive/control/inventory"
 )
 
 // member is content that a policy has selected at its source. The record outlasts the source's copy, so that the policy goes on
@@ -106,7 +104,7 @@ func (w *world) track(p *Policy) (changes []memberChange) {
 				m.missingAt = w.now
 			}
 			m.dropped = m.dropped || isTorrent(c) || sourceNo == 0 ||
-				!w.listed[sourceNo].Before(m.missingAt) && !mayBeHashing(w.unhashed[sourceNo], m.resourceID)
+				!w.listed[sourceNo].Before(m.missingAt) && !w.unhashed[sourceNo].MayHave(m.resourceID)
 		}
 		set(k.content, m)
 	}
@@ -151,11 +149,6 @@ func (w *world) inherit(p *Policy, listed map[string]*copies.Content, set func(s
 
 func isTorrent(c *copies.Content) bool {
 	return c.Identity.GetInfohashV1()+c.Identity.GetInfohashV2() != ""
-}
-
-// mayBeHashing tells an edited folder from a removed one, which only a full inventory can.
-func mayBeHashing(u inventory.Unhashed, resourceID string) bool {
-	return u.Others > 0 || slices.ContainsFunc(u.Named, func(r *pb.ResourceSummary) bool { return r.GetResource().GetResourceId() == resourceID })
 }
 
 // unconfirmed returns the source if it has stopped listing a folder since its last full inventory.

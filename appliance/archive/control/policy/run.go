@@ -148,7 +148,7 @@ func (w *world) difference(p *Policy, plan Plan) (drop []int64, add []batch.Item
 // awaitsHashing reports the transfer of a folder that has changed again. One that is in use would otherwise never get its turn.
 func (w *world) awaitsHashing(a attempt) bool {
 	return a.operation == transfer && isFolderKey(a.key) && w.folders.byID[spot{a.sourceNo, a.resourceID}].Copy == nil &&
-		mayBeHashing(w.unhashed[a.sourceNo], a.resourceID)
+		w.unhashed[a.sourceNo].MayHave(a.resourceID)
 }
 
 // write does nothing if a user has changed the policy since it was read.

@@ -1,7 +1,6 @@
 package folder
 
 import (
-	"encoding/binary"
 	"path"
 	"slices"
 	"strings"
@@ -24,7 +23,6 @@ type comparison struct {
 	source, copy *Listing
 	terms        Terms
 	history      *History
-	wanted       []File          // missing or edited
 	clashing     map[string]bool // paths that the copy's file system takes for an earlier one
 }
 
@@ -58,7 +56,6 @@ func Compare(source, copied *Listing, terms Terms, history *History) Difference 
 	if len(source.Files)+len(copied.Files)+c.Busy.Count == 0 && len(source.Directories) > 0 && len(copied.Directories) > 0 {
 		c.Same++ // without files, the directory itself is what the copy holds
 	}
-	c.compareDigests()
 	c.Adopted = history.Adopted || c.Conflicts.Count == 0 && (c.Same > 0 || c.Others() == 0)
 	return c.Difference
 }
@@ -111,16 +108,14 @@ func (c *comparison) inTheWay(f File) []File {
 
 // lacks counts a file that the copy does not have, by what a transfer would have to replace.
 func (c *comparison) lacks(f File, replaced []File) {
-	if slices.ContainsFunc(replaced, c.history.IsEvicted) {
+	switch {
+	case len(replaced) == 0:
+		c.Missing.Add(f.Path, f.Size)
+	case slices.ContainsFunc(replaced, c.history.IsEvicted):
 		c.Reused.Add(f.Path, f.Size)
-		return
+	default:
+		c.Conflicts.Add(f.Path, f.Size)
 	}
-	group := &c.Conflicts
-	if len(replaced) == 0 {
-		group = &c.Missing
-	}
-	group.Add(f.Path, f.Size)
-	c.wanted = append(c.wanted, f)
 }
 
 func (c *comparison) inBoth(f, copied File) {
@@ -201,45 +196,6 @@ func (c *comparison) findClashes() {
 			}
 		}
 	}
-}
-
-// compareDigests finds what both sides have under any name.
-func (c *comparison) compareDigests() {
-	inCopy := digestsOf(c.copy.Files)
-	for _, f := range c.wanted {
-		if !inCopy.has(f) {
-			c.NewBytes += f.Size
-		}
-	}
-	atSource := digestsOf(c.source.Files)
-	var all, shared Group
-	for _, f := range c.copy.Files {
-		if f.Size == 0 || !atSource.has(f) && litter.Ignores(f.Path, false) {
-			continue
-		}
-		all.Add("", f.Size)
-		if atSource.has(f) {
-			shared.Add("", f.Size)
-		}
-	}
-	c.Alike = shared.Count > 0 && 2*shared.Count >= all.Count && 2*shared.Bytes >= all.Bytes
-}
-
-// digestSet holds the first eight bytes of digests, sorted. It serves estimates only, and proves nothing.
-type digestSet []uint64
-
-func digestsOf(files []File) digestSet {
-	set := make(digestSet, len(files))
-	for i := range files {
-		set[i] = binary.BigEndian.Uint64(files[i].Digest[:])
-	}
-	slices.Sort(set)
-	return set
-}
-
-func (s digestSet) has(f File) bool {
-	_, found := slices.BinarySearch(s, binary.BigEndian.Uint64(f.Digest[:]))
-	return found
 }
 
 // Lacks returns those of the files that a copy does not have intact. Directories are not looked at.

@@ -73,10 +73,6 @@ type Difference struct {
 	Extra   Group `json:"extra,omitzero"`
 	Litter  Group `json:"litter,omitzero"`
 
-	// NewBytes are those of the missing and edited files that the copy has under no name.
-	NewBytes uint64 `json:"new_bytes,omitempty"`
-	// Alike: by digest, the source has at least half of the copy's files and bytes.
-	Alike bool `json:"alike,omitempty"`
 	// Adopted is that of the history after the comparison.
 	Adopted bool `json:"adopted,omitempty"`
 	// Blind: a tree lacks digests, so nothing else is known.
