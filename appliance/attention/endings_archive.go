@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/backups"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/job"
@@ -244,11 +245,23 @@ func (e archiveEnd) shortfall(ctx context.Context, p *policy.Policy) (notify.End
 	case x.Kind.IsHold():
 		return recovered("the backup of "+name+" is no longer on hold", "The change was approved or undone."), err
 	case x.IsBackup:
-		return recovered("the backup of "+name+" is safe again", ""), err
+		return e.safeAgain(ctx, p, name)
 	case name == "":
 		return recovered("policy "+p.Name+" is no longer blocked", ""), err
 	}
 	return recovered("policy "+p.Name+" is no longer blocked for "+name, "It has the copies that the policy asks for."), err
+}
+
+// safeAgain goes by the backup's present state, since other trouble may have begun after the reported one ended.
+func (e archiveEnd) safeAgain(ctx context.Context, p *policy.Policy, name string) (notify.Ending, error) {
+	all, err := e.v.src.Archive.Backups.Statuses(ctx)
+	for _, b := range all {
+		isInTrouble := b.State == backups.AtRisk && b.Trouble != backups.OneDisk || b.State == backups.Lost
+		if isInTrouble && b.Policy.No == p.No && strings.HasPrefix(name, b.Source()+" to "+b.Destination()) {
+			return notKnownYet, err
+		}
+	}
+	return recovered("the backup of "+name+" is safe again", ""), err
 }
 
 // unkeptEnding is for content that has left the policy, and so has taken its problem with it.

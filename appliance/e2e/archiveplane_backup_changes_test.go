@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/beneath"
@@ -282,9 +283,37 @@ func TestRansomwareDuringAHoldHasItsOwnAlertAndItsOwnTime(t *testing.T) {
 	r.restoreDirectory(shape.NewRestore{Path: s.path, AsOf: shape.Timestamp(after[1]), Delete: true})
 	s.equals(t, ".", good)
 	r.are(isPinned)
+	if f := r.onlyFolder(); strings.Count(f.Reason, " after ") != 3 {
+		t.Errorf("the restore counts as damage: %s", f.Reason)
+	}
 	r.approve("desk.docs")
 	r.are(verified)
 	r.tells(alerts, "no longer on hold")
+}
+
+func TestNoAllClearSaysSafeDuringAHold(t *testing.T) {
+	r, s := backedUp(t, `mkdir a; for i in $(seq 40); do echo $i > a/$i; done`)
+	alerts := r.catchAll()
+	r.changePolicy("desk.docs", func(rule *shape.PolicyRule) { rule.KeepFreeBytes = 1 << 50 })
+	s.shell(t, `head -c 5M /dev/urandom > video`)
+	r.are("at_risk: the destination has no space")
+	r.tells(alerts, "desk:/docs")
+	r.changePolicy("desk.docs", func(rule *shape.PolicyRule) { rule.KeepFreeBytes = 1 << 20 })
+	r.are(verified)
+	r.Eventually("the policy to be met", func() bool { return r.Count(`SELECT count(*) FROM archive_policy_shortfalls WHERE verdict = 'met'`) == 1 })
+	s.shell(t, `rm -r a`)
+	r.are(isPinned)
+	r.tells(alerts, "on hold")
+	for range 20 {
+		r.passes(10 * time.Second)
+	}
+	for _, m := range alerts.hooks["all"].incidentMessages() {
+		if strings.Contains(m.subject, "safe again") {
+			t.Errorf("during the hold came %q", m.subject)
+		}
+	}
+	r.approve("desk.docs")
+	r.tells(alerts, "safe again")
 }
 
 func TestAHoldNamesTheDamageThatCameBeforeIt(t *testing.T) {

@@ -62,6 +62,21 @@ func TestAScrubRepairsAnOldVersionFromTheOtherDisk(t *testing.T) {
 	}
 }
 
+func TestARestoreThatMeetsRotTakesTheOtherDiskAndReportsIt(t *testing.T) {
+	r, s, nas := withTwoDestinations(t, `echo 'the only version' > cv.txt`)
+	alerts := r.catchAll()
+	s.shell(t, `rm cv.txt`)
+	made := r.previewRestore(shape.NewRestore{Path: s.path + "/cv.txt"})
+	chosen := map[bool]*backupEnd{true: nas, false: r.to}[made.Parts[0].From.DaemonID == nas.ID.String()]
+	chosen.shell(t, `f=desk/docs/cv.txt; cp -p $f ../was; printf THE | dd of=$f conv=notrunc 2>&1; touch -r ../was $f`)
+	r.turnRestore(made.ID, "start", "completed")
+	s.shell(t, `grep -q 'the only version' cv.txt`)
+	if m := r.tells(alerts, "desk:/docs"); !strings.Contains(m.text, "cv.txt") {
+		t.Errorf("the alert is %q", m.text)
+	}
+	r.Eventually("the repair", func() bool { return chosen.shell(t, `head -c 3 desk/docs/cv.txt || true`) == "the" })
+}
+
 func TestACopyThatRansomwareHasReachedIsRepairedAndReported(t *testing.T) {
 	r, s := backedUp(t, twoFolders)
 	alerts := r.catchAll()

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -65,7 +66,7 @@ func policyCommand(o *cli.Options, verb, short, flags string, run func(ctx conte
 			name := args[0]
 			if verb != "create" && (strings.Contains(name, "/") || name == ".") {
 				var err error
-				if name, err = policyOfFolder(cmd.Context(), c, name); err != nil {
+				if name, err = policyOfFolder(cmd.Context(), c, name, verb); err != nil {
 					return err
 				}
 			}
@@ -74,7 +75,7 @@ func policyCommand(o *cli.Options, verb, short, flags string, run func(ctx conte
 }
 
 // policyOfFolder names the policy that backs up [MACHINE:]DIRECTORY.
-func policyOfFolder(ctx context.Context, c *cli.Client, typed string) (string, error) {
+func policyOfFolder(ctx context.Context, c *cli.Client, typed, verb string) (string, error) {
 	d, err := new(thisMachine).directory("NAME", typed)
 	if err != nil {
 		return "", err
@@ -95,7 +96,14 @@ func policyOfFolder(ctx context.Context, c *cli.Client, typed string) (string, e
 	case 1:
 		return names[0], nil
 	}
-	return "", cli.Ambiguous("policy", typed, candidates)
+	if verb != "approve" {
+		return "", cli.Ambiguous("policy", typed, candidates)
+	}
+	// An approval at any destination that holds the change reaches the others.
+	return names[max(0, slices.IndexFunc(names, func(name string) bool {
+		_, err := heldContent(ctx, c, name, nil)
+		return err == nil
+	}))], nil
 }
 
 // policyVerb is a command that sends its verb, after the question if there is one.

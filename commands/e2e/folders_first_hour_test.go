@@ -111,6 +111,28 @@ func TestFoldersRunSucceedsOnlyForASafeBackup(t *testing.T) {
 	exits(cli.ExitFailed, "run")
 }
 
+func TestOneApprovalByDirectoryReachesBothDestinations(t *testing.T) {
+	needs.WholeSuite(t)
+	needs.Time(t)
+	t.Parallel()
+	server := newProcess(t, buildBinary(t))
+	server.start()
+	m := machines{t, server}
+	home, local := m.add(), " --data-dir "+server.dir
+	testkit.NoError(t, os.MkdirAll(home+"/docs/a", 0o755), os.WriteFile(home+"/docs/cv.txt", []byte("cv"), 0o644))
+	for i := range byte(20) {
+		testkit.NoError(t, os.WriteFile(home+"/docs/a/"+string('a'+i), []byte{i}, 0o644))
+	}
+	for range 2 {
+		m.run(home, "signalbox folders add "+home+"/docs --separate-disks --to "+onAnotherDevice(t, server.dir)+local, "is being backed up")
+	}
+	m.run(home, "signalbox folders run"+local, "safe")
+	testkit.NoError(t, os.RemoveAll(home+"/docs/a"))
+	m.run(home, "signalbox folders run"+local, "approv")
+	m.run(home, "signalbox policies approve "+home+"/docs --yes"+local, "1 change approved")
+	testkit.Eventually(t, "both copies to follow", func() bool { return m.on(home, "signalbox folders run"+local).Run() == nil })
+}
+
 // TestAPlainServeNamesTheFlagsThatANASNeeds stores the NAS's address, because a test opens no port to the network.
 func TestAPlainServeNamesTheFlagsThatANASNeeds(t *testing.T) {
 	needs.Time(t)

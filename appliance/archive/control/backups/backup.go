@@ -82,6 +82,8 @@ type Progress struct {
 	// Changes are the steps of the large change, and LaterChanges how many more large ones have followed it.
 	Changes      []Step `json:"changes,omitempty"`
 	LaterChanges int    `json:"later_changes,omitempty"`
+	// Restores are the steps that a user has taken since the large change, which are no damage.
+	Restores []Step `json:"restores,omitempty"`
 	// PinnedSince is when a run first reported the large change, and NewestAt when the scan of Newest began.
 	PinnedSince time.Time `json:"pinned_since,omitzero"`
 	NewestAt    time.Time `json:"newest_at,omitzero"`

@@ -28,7 +28,13 @@ func (p *Progress) noteLargeChange(rows []Snapshot, pinned int64, limit int) {
 	p.Pinned, p.Changes, p.LaterChanges = Snapshot{}, nil, 0
 	at := slices.IndexFunc(rows, func(s Snapshot) bool { return s.Number == pinned })
 	if at < 0 {
+		p.Restores = nil
 		return
+	}
+	for _, restore := range p.Restores {
+		if i := slices.IndexFunc(rows, func(s Snapshot) bool { return s.At.Equal(restore.After) }); i > at && i+1 < len(rows) {
+			rows[i+1].Lost = max(0, rows[i+1].Lost-restore.Lost)
+		}
 	}
 	p.Pinned = rows[at]
 	stepOf := func(i int) Step { return Step{After: rows[i-1].At, Lost: rows[i].Lost, Of: rows[i-1].Files} }

@@ -77,19 +77,27 @@ type Peer struct {
 	Name string    `json:"name"`
 }
 
-// Part is the restore of one directory, or of a path in it.
-type Part struct {
-	Name     string    `json:"name"`
-	Path     string    `json:"path"`
+// Origin is a snapshot at one destination.
+type Origin struct {
+	Holder   string    `json:"holder"` // as --from takes it
 	From     Peer      `json:"from"`
 	FromRoot string    `json:"from_root"`
 	Backup   string    `json:"backup"`
 	Number   uint64    `json:"number"`
 	TakenAt  time.Time `json:"taken_at"`
 	Tree     string    `json:"tree"`
-	To       Peer      `json:"to"`
-	Root     string    `json:"root"`
-	Scope    []byte    `json:"scope"` // a stored pb.BackupScope
+}
+
+// Part is the restore of one directory, or of a path in it.
+type Part struct {
+	Name string `json:"name"`
+	Path string `json:"path"`
+	Origin
+	// Spares are at the other destinations. One with the same tree takes over if the origin turns out to be damaged.
+	Spares []Origin `json:"spares,omitempty"`
+	To     Peer     `json:"to"`
+	Root   string   `json:"root"`
+	Scope  []byte   `json:"scope"` // a stored pb.BackupScope
 	// Reached is the last state whose step it has done.
 	Reached  RestoreState `json:"reached,omitempty"`
 	Preview  Preview      `json:"preview,omitzero"`
@@ -120,13 +128,26 @@ func (p *Part) Sentences() (list []string, isWhole bool) {
 	for _, x := range []struct {
 		kind pb.BackupProblemKind
 		text string
-	}{{damaged, "the backup has lost %s"}, {noRoom, "there is no space for %s"}, {busy, "a program is writing %s"}, {unreadable, "%s cannot be read"},
-		{notStored, "%s cannot be written"}, {inexact, "not all attributes of %s could be set"}} {
+	}{{damaged, "the backup has lost %s"}, {versionLost, "the backup has lost %s"}, {noRoom, "there is no space for %s"},
+		{busy, "a program is writing %s"}, {unreadable, "%s cannot be read"}, {notStored, "%s cannot be written"}, {inexact, "not all attributes of %s could be set"}} {
 		if problem := p.Problems[x.kind]; problem.Count > 0 {
 			list, isWhole = append(list, fmt.Sprintf(x.text, problem)+problem.because()), isWhole && x.kind == inexact
 		}
 	}
+	if p.Problems[damaged].Count > 0 && len(p.Spares) > 0 {
+		list = append(list, "another destination has a snapshot of another state: repeat the restore with --from "+human.ShellWord(p.Spares[0].Holder))
+	}
 	return list, isWhole
+}
+
+// takeSpare reports whether another destination has the same state.
+func (p *Part) takeSpare() bool {
+	i := slices.IndexFunc(p.Spares, func(o Origin) bool { return o.Tree == p.Tree })
+	if i >= 0 {
+		p.Origin, p.Problems = p.Spares[i], nil
+		p.Spares = slices.Delete(p.Spares, i, i+1)
+	}
+	return i >= 0
 }
 
 // Preview stores a planned restore, and has its daemons work out what it would change.
@@ -294,6 +315,12 @@ func (s *Service) noteStep(ctx context.Context, was *Restore, i int, report *pb.
 		} else if r.Error, p.Problems = "", problemsOf(report.GetProblems()); r.State == Previewing {
 			p.Preview = previewOf(report)
 		}
+		if lost := p.Problems[damaged]; failure == nil && r.State == Running && lost.Count > 0 {
+			if err := s.noteDamage(tx, p.Origin, lost); err != nil {
+				return err
+			}
+			isFinal = !p.takeSpare()
+		}
 		if isFinal {
 			p.Reached = r.State
 		}
@@ -317,13 +344,31 @@ func (s *Service) noteStep(ctx context.Context, was *Restore, i int, report *pb.
 	})
 }
 
-// runAfterRestore has the restored directory backed up, which also ends a large change that the restore has undone.
-func (s *Service) runAfterRestore(tx *store.Tx, p *Part) error {
+// noteDamage reports what a restore has found, and has a scrub repair it.
+func (s *Service) noteDamage(tx *store.Tx, o Origin, lost Problem) error {
 	return s.decide(tx, func(b *Backup, _ []*Backup) error {
-		if b.From.ID == p.To.ID && b.SourceRoot == p.Root {
-			tx.Hint(func() { s.Retry(b) })
+		if b.To.ID != o.From.ID || b.TargetRoot != o.FromRoot || b.Name == nil || *b.Name != o.Backup {
+			return nil
 		}
-		return nil
+		return change(tx, b, func(p *Progress) {
+			p.note(versionLost, p.Findings[versionLost].plus(lost))
+			p.ScrubWanted, p.Scrub = true, Pass{}
+		})
+	})
+}
+
+// runAfterRestore has the restored directory backed up, which also ends a large change that the restore has undone.
+func (s *Service) runAfterRestore(tx *store.Tx, part *Part) error {
+	return s.decide(tx, func(b *Backup, _ []*Backup) error {
+		if b.From.ID != part.To.ID || b.SourceRoot != part.Root {
+			return nil
+		}
+		tx.Hint(func() { s.Retry(b) })
+		return change(tx, b, func(p *Progress) {
+			if p.Newest.Pinned != 0 {
+				p.Restores = append(p.Restores, Step{After: p.Newest.At, Lost: int64(part.Preview.Replaced + part.Preview.Removed)})
+			}
+		})
 	})
 }
 

@@ -76,6 +76,11 @@ func (s *Service) Plan(ctx context.Context, q Request) (*Restore, error) {
 		if slices.ContainsFunc(r.Parts, func(other *Part) bool { return other.To == part.To && other.Root == part.Root }) {
 			return nil, fault.New(fault.Conflict, "several directories would go into %s:%s; restore them one by one: %s", part.To.Name, part.Root, strings.Join(names, ", "))
 		}
+		for _, other := range copies {
+			if o := other.origin(); o != part.Origin {
+				part.Spares = append(part.Spares, o)
+			}
+		}
 		r.Parts = append(r.Parts, part)
 		if later := slices.MaxFunc(copies, byTime); byTime(later, from) > 0 {
 			r.Warnings = append(r.Warnings, fmt.Sprintf("%s has a later snapshot of %s, which may be damaged or empty; `--from %s` takes that",
@@ -113,10 +118,17 @@ func byTime(a, b response) int {
 	return a.GetSnapshots()[0].GetTakenAt().AsTime().Compare(b.GetSnapshots()[0].GetTakenAt().AsTime())
 }
 
+func (r response) origin() Origin {
+	info, holder := r.GetSnapshots()[0], r.daemon.Name
+	if r.backup != nil {
+		holder = r.backup.Holder()
+	}
+	return Origin{Holder: holder, From: Peer{r.daemon.ID, r.daemon.Name}, FromRoot: r.root, Backup: r.name, Number: info.GetNumber(),
+		TakenAt: info.GetTakenAt().AsTime(), Tree: info.GetTreeSha256()}
+}
+
 func (s *Service) partOf(ctx context.Context, c *catalog, from response, q Request) (*Part, error) {
-	info := from.GetSnapshots()[0]
-	p := &Part{Name: from.fullPath(from.GetPath()), Path: from.GetPath(), From: Peer{from.daemon.ID, from.daemon.Name}, FromRoot: from.root,
-		Backup: from.name, Number: info.GetNumber(), TakenAt: info.GetTakenAt().AsTime(), Tree: info.GetTreeSha256()}
+	p := &Part{Name: from.fullPath(from.GetPath()), Path: from.GetPath(), Origin: from.origin()}
 	to, err := s.homeOf(c, from.held, q.To)
 	if err != nil {
 		return nil, err

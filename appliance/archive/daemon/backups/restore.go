@@ -71,7 +71,7 @@ func (r *restoring) fetch() error {
 		return !isNamed && sc.ignores(name, isDir) || slices.ContainsFunc(lost, func(p snapshot.Problem) bool { return p.Path == name })
 	}
 	if r.Step != pb.RestoreStep_RESTORE_STEP_PREVIEW {
-		r.problems.addByCause(lost)
+		r.problems.addAs(pb.BackupProblemKind_BACKUP_PROBLEM_KIND_VERSION_LOST, lost)
 	}
 	switch {
 	case r.Beside == "":
