@@ -31,37 +31,36 @@ const (
 
 // difference is how files on disk differ from those that were read.
 type difference struct {
-	state   pb.ReadState
-	path    string     // the first file in that state
-	digest  string     // of the files as they are
-	changed []readFile // the files that are changed and were not void yet
-	lost    bool       // one of those is missing
-	bytes   uint64     // of the files that are not changed
+	state  pb.ReadState
+	path   string     // the first file in that state
+	digest string     // of the files as they are
+	files  []readFile // those that were read, with the changed ones void
+	lost   bool       // one that was not void yet is missing
+	bytes  uint64     // of the files that are not changed
 }
 
 // compare reads no content. A file that cannot be examined counts as touched: nothing is known against it, or for it.
-func (s *Scrubber) compare(rootID string, files readFiles) (difference, error) {
+func (s *Scrubber) compare(rootID string, files []readFile) difference {
 	var stats *beneath.Statter
 	if root, err := s.o.Roots.Root(rootID); err == nil {
 		stats = root.Statter()
 		defer stats.Close()
 	}
-	d, sum := difference{state: asRead}, sha256.New()
-	err := files(func(f readFile) error {
+	d, sum := difference{state: asRead, files: slices.Clone(files)}, sha256.New()
+	for i, f := range files {
 		state, now, lost := f.compare(stats)
 		if state != changed {
 			d.bytes += uint64(f.Size)
 		} else if f.Size != void {
-			d.changed, d.lost = append(d.changed, f), d.lost || lost
+			d.files[i].Size, d.lost = void, d.lost || lost
 		}
 		if state > d.state {
 			d.state, d.path = state, f.path
 		}
 		fmt.Fprintln(sum, now.Size, now.Mtime, now.Inode, now.Ctime)
-		return nil
-	})
+	}
 	d.digest = fmt.Sprintf("%.12x", sum.Sum(nil))
-	return d, err
+	return d
 }
 
 func (f *readFile) compare(stats *beneath.Statter) (state pb.ReadState, now fileStat, lost bool) {
@@ -104,28 +103,30 @@ func (s *Scrubber) List(ctx context.Context, list func(context.Context) (*backen
 		}
 		delete(expected, id)
 	}
-	if len(expected) == 0 {
-		return l, nil
+	return l, s.noteMissing(ctx, expected)
+}
+
+// noteMissing ends the readings of the copies that a listing lacks, given with their versions before it, and remembers the files of
+// folders. A job that is refreshing one will bring its reading up to date.
+func (s *Scrubber) noteMissing(ctx context.Context, missing map[string]int64) error {
+	if len(missing) == 0 {
+		return nil
 	}
-	for id := range expected {
-		if err := s.noteMissingFolder(ctx, id); err != nil {
-			return nil, err
+	for id := range missing {
+		if err := s.amend(ctx, id, func(c *record) (bool, error) { return false, s.noteDeparted(ctx, c, nil) }); err != nil {
+			return err
 		}
 	}
-	return l, s.o.Store.Update(ctx, "scrub.missing", func(tx *store.Tx) error {
+	return s.o.Store.Update(ctx, "scrub.missing", func(tx *store.Tx) error {
 		busy, err := daemon.Refreshing(tx)
 		if err != nil {
 			return err
 		}
-		for id, version := range expected {
-			if slices.Contains(busy, id) { // a job is refreshing it, and will bring its reading up to date
-				continue
-			}
-			r, err := selectReading(tx, id)
-			if err == nil && r.version == version {
+		for id, version := range missing {
+			r, err := selectReadFiles(tx, id)
+			if err == nil && r.version == version && !slices.Contains(busy, id) {
 				r.become(changed, "")
-				r.missingAt, r.Whole, r.Queued, r.Tree, r.due = tx.Now(), false, "", "", false
-				r.edits.dropAll = true
+				r.missingAt, r.Whole, r.Queued, r.Tree, r.due, r.files = tx.Now(), false, "", "", false, nil
 				err = s.storeReading(tx, r)
 			}
 			if err != nil {
@@ -143,7 +144,7 @@ func (s *Scrubber) recallIdentity(ctx context.Context, l *backend.Listing, m *pb
 	if err != nil || r.Tree == "" || r.State == changed || r.Entries != m.GetFileCount() || r.bytes+r.OtherBytes != m.GetLogicalBytes() {
 		return err
 	}
-	if busy, err := s.refreshing(ctx, r.id); busy || err != nil {
+	if busy, err := view(ctx, s, isRefreshing, r.id); busy || err != nil {
 		return err
 	}
 	was := proto.CloneOf(m)
@@ -158,17 +159,10 @@ func (s *Scrubber) recallIdentity(ctx context.Context, l *backend.Listing, m *pb
 // Check implements daemon.Scrubs.
 func (s *Scrubber) Check(ctx context.Context, list []*pb.ResourceSummary, routine bool) error {
 	for i, m := range list {
-		if err := s.inherit(ctx, m); err != nil {
-			return err
-		}
 		if err := s.compareListed(ctx, m); err != nil {
 			return err
 		}
-		var r *reading
-		err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
-			r, err = selectReading(tx, m.GetResource().GetResourceId())
-			return err
-		})
+		r, err := view(ctx, s, selectReading, m.GetResource().GetResourceId())
 		if err == nil && r.version > 0 && m.GetContentRootId() != "" && !(routine && s.checkedLately(r, m)) {
 			r, err = s.check(ctx, m)
 		}
@@ -183,16 +177,6 @@ func (s *Scrubber) Check(ctx context.Context, list []*pb.ResourceSummary, routin
 		}
 	}
 	return noteMounts(s.o.Roots, list)
-}
-
-// refreshing reports a folder whose files differ from its reading only until a job renews that, or rolls back.
-func (s *Scrubber) refreshing(ctx context.Context, id string) (is bool, err error) {
-	err = s.o.Store.View(ctx, func(tx store.Reader) error {
-		ids, err := daemon.Refreshing(tx)
-		is = slices.Contains(ids, id)
-		return err
-	})
-	return is, err
 }
 
 func (s *Scrubber) checkedLately(r *reading, m *pb.ResourceSummary) bool {
@@ -233,29 +217,22 @@ func whole(m *pb.ResourceSummary) bool {
 func (s *Scrubber) check(ctx context.Context, m *pb.ResourceSummary) (*reading, error) {
 	id := m.GetResource().GetIdentity()
 	isTorrent := id.GetInfohashV1() != "" || id.GetInfohashV2() != ""
-	return s.revise(ctx, m.GetResource().GetResourceId(), func(r *reading) (bool, error) {
+	return s.revise(ctx, m.GetResource().GetResourceId(), func(r *reading) error {
 		if r.version == 0 {
-			return false, nil
+			return nil
 		}
-		d, err := s.compare(r.Root, s.access(ctx).readFiles(r.id))
-		if err != nil {
-			return false, err
-		}
-		r.bytes = d.bytes
-		if !isTorrent && d.state != asRead {
-			if busy, err := s.refreshing(ctx, r.id); busy || err != nil {
-				return false, err
+		d := s.compare(r.Root, r.files)
+		if r.bytes = d.bytes; !isTorrent && d.state != asRead {
+			if busy, err := view(ctx, s, isRefreshing, r.id); busy || err != nil {
+				return err
 			}
 		}
 		if !isTorrent || !d.lost && !r.relocated(m) {
 			r.located(m)
 		} else if err := s.locate(ctx, r, m, &d); err != nil {
-			return false, err
+			return err
 		}
-		for _, f := range d.changed {
-			f.Size = void
-			r.edits.put = append(r.edits.put, f)
-		}
+		r.files = d.files
 		if !r.missingAt.IsZero() || r.reselected(m) {
 			d.state = changed
 		}
@@ -271,7 +248,7 @@ func (s *Scrubber) check(ctx context.Context, m *pb.ResourceSummary) (*reading, 
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.checked[r.id] = s.o.Clock.Elapsed()
-		return false, nil
+		return nil
 	})
 }
 
@@ -284,27 +261,20 @@ func (s *Scrubber) locate(ctx context.Context, r *reading, m *pb.ResourceSummary
 	}
 	if err != nil || tree.Location.RootID == "" {
 		if r.relocated(m) { // the files that were compared may not be the copy's any more
-			*d = difference{state: max(touched, r.State), digest: unlocated}
+			*d = difference{state: max(touched, r.State), digest: unlocated, files: r.files}
 		}
 		return nil
 	}
-	disk := map[string]string{}
-	for i, e := range regularFiles(tree) {
-		disk[e.GetPath()] = tree.Files.DiskPath(i)
+	files, find := slices.Clone(r.files), tree.Places()
+	for k := range files {
+		if i, listed := find(files[k].path); listed {
+			files[k].disk = tree.Files.DiskPath(i)
+		}
 	}
-	there, err := s.compare(tree.Location.RootID, func(do func(readFile) error) error {
-		return s.access(ctx).readFiles(r.id)(func(f readFile) error {
-			if disk[f.path] != f.disk && disk[f.path] != "" {
-				f.disk = disk[f.path]
-				r.edits.put = append(r.edits.put, f)
-			}
-			return do(f)
-		})
-	})
-	*d = there
+	*d = s.compare(tree.Location.RootID, files)
 	r.located(m)
 	r.Root = tree.Location.RootID // it may have moved again since the listing
-	return err
+	return nil
 }
 
 // queueDue asks for scrubs of the copies that listings have marked. It looks once more: a listing may have met a job between
@@ -318,15 +288,11 @@ func (s *Scrubber) queueDue(ctx context.Context) error {
 		return err
 	}
 	for _, id := range ids {
-		if _, err := s.revise(ctx, id, func(r *reading) (bool, error) {
-			if r.State != touched || r.Queued == unlocated {
-				return false, nil
-			}
-			d, err := s.compare(r.Root, s.access(ctx).readFiles(r.id))
-			if d.state == asRead {
+		if _, err := s.revise(ctx, id, func(r *reading) error {
+			if r.State == touched && r.Queued != unlocated && s.compare(r.Root, r.files).state == asRead {
 				r.become(asRead, "")
 			}
-			return false, err
+			return nil
 		}); err != nil {
 			return err
 		}

@@ -25,17 +25,13 @@ func anyDeparted(tx store.Reader, since time.Time) (some bool, err error) {
 	return some, err
 }
 
-// selectDeparted returns some of the departed files that have a file's digest, or else its size and mtime.
-func selectDeparted(tx store.Reader, f *file, limit int) ([]departed, error) {
-	scan := func(row *store.Row) (d departed, err error) {
-		err = row.Scan(&d.path, &d.sha256, &d.inode)
-		return d, err
-	}
-	list, err := store.All(tx, scan, `SELECT path, sha256, inode FROM departed_files WHERE sha256 = ? LIMIT ?`, f.SHA256, limit)
-	if err != nil || len(list) > 0 {
-		return list, err
-	}
-	return store.All(tx, scan, `SELECT path, sha256, inode FROM departed_files WHERE mtime_ns = ? AND size = ? LIMIT ?`, f.Mtime, f.Size, limit)
+// selectDeparted returns the digest of the departed file that a listed one is; "" if there is none. It has the same bytes, or else
+// the same inode, size and mtime. Inodes are reused and unpacked files share a whole second, so that mtime must be finer.
+func selectDeparted(tx store.Reader, f *file, inode uint64) (digest string, err error) {
+	err = tx.QueryRow(`SELECT coalesce((SELECT sha256 FROM departed_files WHERE sha256 = ?1),
+		iif(?2 % 1000000000, (SELECT sha256 FROM departed_files WHERE mtime_ns = ?2 AND size = ?3 AND inode = ?4 ORDER BY left_at DESC), NULL), '')`,
+		f.SHA256, f.Mtime, f.Size, int64(inode)).Scan(&digest)
+	return digest, err
 }
 
 func deleteDeparted(tx *store.Tx, before time.Time) error {

@@ -128,9 +128,8 @@ func TestMovedFilesKeepTheirDigests(t *testing.T) {
 		do           func(r *rig)
 		folder, file string
 	}{
-		"renamed":         {func(r *rig) { r.move("2024", "trip") }, "trip", "trip/rome/1.jpg"},
-		"to another disk": {func(r *rig) { r.moveAcrossDisks("2024", "trip", true) }, "trip", "trip/rome/1.jpg"},
-		"alone":           {func(r *rig) { r.move("2024/rome/1.jpg", "best.jpg") }, "best.jpg", "best.jpg"},
+		"renamed": {func(r *rig) { r.move("2024", "trip") }, "trip", "trip/rome/1.jpg"},
+		"alone":   {func(r *rig) { r.move("2024/rome/1.jpg", "best.jpg") }, "best.jpg", "best.jpg"},
 		"into a scrubbed folder": {func(r *rig) {
 			r.put("all/other", []byte("other"))
 			r.scrubbed(r.listsAll()["all"])

@@ -12,7 +12,6 @@ import (
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/archive/wire/valid"
-	"signalbox/store"
 )
 
 // maxSearched bounds the names that one search for hard links looks at.
@@ -32,15 +31,18 @@ func writable(root *beneath.Root, f *file) bool {
 // findLinks adds the names of corrupt files that are renamed or have hard links to their findings, a file's own name first.
 // A library usually lies beside the client's folder, so the search widens from the copy's directory to the top of its file system,
 // and ends when every name is found. It opens no file.
-func (p *pass) findLinks(ctx context.Context, rotten []file) {
+func (p *pass) findLinks(ctx context.Context) {
 	base, err := filepath.EvalSymlinks(p.root.Dir())
-	if err != nil {
+	if err != nil || p.rotten() == 0 {
 		return
 	}
 	s := linkSearch{root: p.root, sizes: map[int64]bool{}, names: map[beneath.FileID][]string{}, budget: maxSearched}
 	corrupt := map[*file]beneath.FileID{}
-	for i := range rotten {
-		f := &rotten[i]
+	for i := range p.files {
+		f := &p.files[i]
+		if !p.isRotten(f.Path) {
+			continue
+		}
 		if f.Disk != path.Join(p.Dir, f.Path) {
 			corrupt[f] = beneath.FileID{} // renamed in its client
 		}
@@ -104,48 +106,42 @@ func (s *linkSearch) search(ctx context.Context, dir, done string) (goOn bool) {
 	return goOn
 }
 
-// repairedToo finds the other copies that use a file which a job has repaired, by the same path or a hard link. Their findings end
-// where the digest shows the file to be right. The rest is for the scrub that follows, which must not go on from corrupt bytes.
-func (s *Scrubber) repairedToo(ctx context.Context, id string, root *beneath.Root, repaired []file) (others []*record, err error) {
-	byInode := map[beneath.FileID]file{}
-	for _, f := range repaired {
+// repairedToo has the other copies scrubbed anew that use a file which a job has repaired, by the same path or a hard link. Their
+// findings end at once where the digest shows the file to be right.
+func (s *Scrubber) repairedToo(ctx context.Context, mended *record, root *beneath.Root, isRepaired func(path string) bool) error {
+	repaired := map[beneath.FileID]file{}
+	for _, f := range mended.files {
+		if !isRepaired(f.Path) {
+			continue
+		}
 		if st, err := root.Lstat(f.Disk); err == nil {
-			byInode[root.FileID(f.Disk, st)] = f
+			repaired[root.FileID(f.Disk, st)] = f
 		}
 	}
-	if len(byInode) == 0 {
-		return nil, nil
+	if len(repaired) == 0 {
+		return nil
 	}
-	var suspects []*record
-	if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		suspects, err = selectSuspects(tx, id)
-		return err
-	}); err != nil {
-		return nil, err
-	}
-	for _, c := range suspects {
-		root, err := s.o.Roots.Root(c.Root)
-		if err != nil {
-			continue // its findings stay
-		}
-		shares := false
-		err = s.access(ctx).edit(c, func(f *file) {
-			st, err := root.Lstat(f.Disk)
-			good, same := byInode[root.FileID(f.Disk, st)]
-			if err != nil || !same {
-				return
+	suspects, err := view(ctx, s, selectSuspects, mended.id)
+	for i := 0; i < len(suspects) && err == nil; i++ {
+		err = s.amend(ctx, suspects[i], func(c *record) (shares bool, _ error) {
+			root, err := s.o.Roots.Root(c.Root)
+			if err != nil {
+				return false, nil // its findings stay
 			}
-			if shares = true; f.SHA256 != "" && f.SHA256 == good.SHA256 {
-				f.Mtime = good.Mtime
-				delete(c.Findings, f.Path)
+			for i, f := range c.files {
+				st, err := root.Lstat(f.Disk)
+				good, same := repaired[root.FileID(f.Disk, st)]
+				if err != nil || !same {
+					continue
+				}
+				if shares = true; f.SHA256 != "" && f.SHA256 == good.SHA256 {
+					c.files[i].Mtime = good.Mtime
+					delete(c.Findings, f.Path)
+				}
 			}
+			c.Place, c.wanted = nil, atOnce
+			return shares, nil
 		})
-		if shares {
-			c.Place, others = nil, append(others, c)
-		}
-		if err != nil {
-			return others, err
-		}
 	}
-	return others, nil
+	return err
 }

@@ -3,6 +3,7 @@ package scrub
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -21,13 +22,12 @@ const saveEvery = 15 * time.Second
 type pass struct {
 	*Scrubber
 	*record
-	storing   context.Context // outlives an interruption
-	root      *beneath.Root
-	disk      *beneath.ReadBack
-	buf       []byte
-	savedAt   time.Time
-	alarmed   bool
-	storeRead func(*store.Tx) error // stores the reading, once all was found good
+	storing context.Context // outlives an interruption
+	root    *beneath.Root
+	disk    *beneath.ReadBack
+	buf     []byte
+	savedAt time.Time
+	alarmed bool
 	// tree is the backend's, once a file was lost, and find gives the place of a file in it.
 	tree *backend.Tree
 	find func(path string) (int, bool)
@@ -37,26 +37,21 @@ type pass struct {
 func (s *Scrubber) scrub(ctx, reading context.Context, c *record) error {
 	p := &pass{Scrubber: s, record: c, storing: context.WithoutCancel(ctx), savedAt: s.o.Clock.Now()}
 	err := p.run(reading)
-
 	switch {
 	case errors.Is(err, errReplaced):
-		return nil
 	case err == nil:
-		if err = p.conclude(reading); err == nil {
-			err = p.save(ended)
-		}
+		err = p.conclude(reading)
 	case reading.Err() != nil:
-		err = p.save(paused)
+		err = p.save(paused, nil)
 	case errors.Is(err, errGone):
-		if err = s.noteDeparted(p.storing, c, nil); err != nil {
-			break
+		if err = s.noteDeparted(p.storing, c, nil); err == nil {
+			p.state, p.files = state{V1: p.V1, V2: p.V2, Tree: p.Tree, Gone: true}, nil
+			err = p.save(ended, p.putFiles)
 		}
-		p.state, p.pending = state{V1: p.V1, V2: p.V2, Tree: p.Tree, Gone: true}, pending{replaceAll: true}
-		err = p.save(ended)
 	default:
 		p.Problem = backend.Detail(err).GetMessage()
 		s.o.Trouble(err)
-		err = p.save(troubled)
+		err = p.save(troubled, nil)
 	}
 	if errors.Is(err, errReplaced) {
 		return nil
@@ -80,14 +75,8 @@ func (p *pass) run(ctx context.Context) (err error) {
 	}
 	p.Problem, p.buf = "", beneath.UncachedBuffer(chunkBytes)
 	p.disk = p.root.ReadBack()
-	var ofTorrent []file
-	if !p.plain() {
-		if ofTorrent, err = p.access(ctx).filter(p.record, everyFile); err != nil {
-			return err
-		}
-	}
-	if slices.ContainsFunc(ofTorrent, func(f file) bool { return f.SHA256 == "" }) {
-		err = p.byPieces(ctx, ofTorrent)
+	if !p.plain() && slices.ContainsFunc(p.files, func(f file) bool { return f.SHA256 == "" }) {
+		err = p.byPieces(ctx)
 	} else {
 		err = p.byDigests(ctx)
 	}
@@ -98,122 +87,109 @@ func (p *pass) run(ctx context.Context) (err error) {
 	return err
 }
 
-// begin looks at the resource as it is now.
+// begin stores the beginning of a scrub, with how each file is before any is read. A failure leaves the record as it was.
 func (p *pass) begin(ctx context.Context) error {
+	next := *p.record
+	if err := p.update(ctx, &next); err != nil {
+		return err
+	}
+	root, err := p.o.Roots.Root(next.Root)
+	if err != nil {
+		return err
+	}
+	next.Place, next.Gone, next.Problem = &place{Began: p.o.Clock.Now()}, false, ""
+	stats := root.Statter()
+	defer stats.Close()
+	for i := range next.files {
+		f := &next.files[i]
+		f.Began = fileStat{Size: void}
+		if st, err := stats.Lstat(f.Disk); err == nil {
+			f.Began = statOf(st)
+		}
+	}
+	*p.record = next
+	return p.save(paused, p.putFiles)
+}
+
+// update makes a copy of the record that of the resource as it is now.
+func (p *pass) update(ctx context.Context, next *record) (err error) {
 	var tree *backend.Tree
-	var err error
-	if p.asRecorded(ctx) {
+	if p.asRecorded() {
 		// A torrent can only be hashed whole, which may take longer than the hours last; its record needs no hashing.
 		tree, err = p.o.Content.ContentTree(ctx, p.id, backend.TreeOptions{CachedOnly: true})
 		if backend.CodeOf(err) == pb.ErrorCode_ERROR_CODE_BUSY {
-			root, err := p.o.Roots.Root(p.Root)
-			if err != nil {
-				return err
-			}
-			return p.start(root, func(next *record, noteStat func(*file)) error { return p.access(ctx).edit(next, noteStat) })
+			return nil
 		}
 	}
 	if tree == nil {
-		tree, err = p.look(ctx)
+		if tree, err = p.look(ctx); err != nil {
+			return err
+		}
 	}
-	if backend.CodeOf(err) == pb.ErrorCode_ERROR_CODE_NOT_FOUND || err == nil && tree.Location.RootID == "" {
+	if tree.Location.RootID == "" {
 		return errGone
-	}
-	if err != nil {
-		return err
 	}
 	root, err := p.o.Roots.Root(tree.Location.RootID)
 	if err != nil {
 		return err
 	}
-	if tree.Header.GetResource().GetIdentity().GetTreeFingerprint() != p.Tree {
-		if err := p.noteDeparted(ctx, p.record, tree); err != nil {
-			return err
-		}
+	if tree.IsFolder() {
+		err = p.noteDeparted(ctx, next, tree)
+	} else {
+		err = p.addFilesThatWereRead(ctx, next, tree)
 	}
-	return p.start(root, func(next *record, noteStat func(*file)) error {
-		next.Findings = map[string]finding{}
-		for path, f := range p.Findings {
-			f.Earlier = true
-			next.Findings[path] = f
-		}
-		f := follower{access: p.access(ctx), record: next, root: root, tree: tree, visit: noteStat}
-		_, err := f.follow(p.withFilesThatWereRead(f.access, tree))
-		return err
-	})
-}
-
-// start stores the beginning of a scrub. list gives noteStat each file, to note how it is before any is read. A failure leaves the
-// record as it was.
-func (p *pass) start(root *beneath.Root, list func(next *record, noteStat func(*file)) error) error {
-	next := *p.record
-	next.Place, next.Gone, next.Problem = &place{Began: p.o.Clock.Now()}, false, ""
-	stats := root.Statter()
-	err := list(&next, func(f *file) {
-		f.Began = fileStat{Size: void}
-		if st, err := stats.Lstat(f.Disk); err == nil {
-			f.Began = statOf(st)
-		}
-	})
-	stats.Close()
 	if err != nil {
 		return err
 	}
-	*p.record = next
-	return p.save(paused)
+	next.Findings = map[string]finding{}
+	for path, f := range p.Findings {
+		f.Earlier = true
+		next.Findings[path] = f
+	}
+	_, err = next.follow(root, tree, nil)
+	return err
 }
 
-// withFilesThatWereRead adds to the recorded files those that a job has read whole and that the torrent client no longer counts as
-// complete. A source has no record before its first scrub, so a file in which the client found a bad piece would pass for a download.
-func (p *pass) withFilesThatWereRead(a access, tree *backend.Tree) parts {
-	if tree.IsFolder() {
-		return a.parts(p.record)
+// addFilesThatWereRead adds the files that a job has read whole and that the torrent client no longer counts as complete. A source
+// has no record before its first scrub, so a file in which the client found a bad piece would pass for a download.
+func (s *Scrubber) addFilesThatWereRead(ctx context.Context, c *record, tree *backend.Tree) error {
+	r, err := view(ctx, s, selectReadFiles, c.id)
+	if err != nil {
+		return err
 	}
-	return func(do func(part) error) error {
-		files, err := a.filter(p.record, everyFile)
-		if err != nil {
-			return err
+	lacking := map[string]int64{}
+	for _, e := range regularFiles(tree) {
+		if e.GetSelected() && e.GetCompletedBytes() < e.GetLogicalBytes() {
+			lacking[e.GetPath()] = int64(e.GetLogicalBytes())
 		}
-		lacking := map[string]int64{}
-		for i := range tree.Files.Len() {
-			if e := tree.Files.Entry(i); e.GetSelected() && e.GetCompletedBytes() < e.GetLogicalBytes() && tree.Header.GetTorrent() != nil {
-				lacking[e.GetPath()] = int64(e.GetLogicalBytes())
-			}
-		}
-		for _, f := range files {
-			delete(lacking, f.Path)
-		}
-		if len(lacking) > 0 {
-			err = a.readFiles(p.id)(func(f readFile) error {
-				if size, ok := lacking[f.path]; ok && size == f.Size {
-					files = append(files, file{Path: f.path, Disk: f.disk, Size: f.Size, Mtime: f.Mtime})
-				}
-				return nil
-			})
-		}
-		if err != nil {
-			return err
-		}
-		return do(part{files: files, unsaved: true})
 	}
+	for _, f := range c.files {
+		delete(lacking, f.Path)
+	}
+	for _, f := range r.files {
+		if lacking[f.path] == f.Size {
+			c.files = append(c.files, file{Path: f.path, Disk: f.disk, Size: f.Size, Mtime: f.Mtime})
+		}
+	}
+	return nil
 }
 
 // look asks the backend, which hashes the files whose inodes have changed: that too is reading for a scrub.
 func (p *pass) look(ctx context.Context) (*backend.Tree, error) {
-	return p.o.Content.ContentTree(ctx, p.id, backend.TreeOptions{BytesPerSecond: p.limit.Rate(), RereadEdges: true})
+	tree, err := p.o.Content.ContentTree(ctx, p.id, backend.TreeOptions{BytesPerSecond: p.limit.Rate(), RereadEdges: true})
+	if backend.CodeOf(err) == pb.ErrorCode_ERROR_CODE_NOT_FOUND {
+		return nil, errGone
+	}
+	return tree, err
 }
 
 // asRecorded reports a whole torrent without findings whose files all have their places, sizes and times.
-func (p *pass) asRecorded(ctx context.Context) bool {
-	if p.plain() || p.Partial || p.Selection != "" || p.Gone || len(p.Findings) > 0 {
-		return false
-	}
-	files, err := p.access(ctx).filter(p.record, everyFile)
-	if err != nil || len(files) == 0 {
+func (p *pass) asRecorded() bool {
+	if p.plain() || p.Partial || p.Selection != "" || p.Gone || len(p.Findings) > 0 || len(p.files) == 0 {
 		return false
 	}
 	root, err := p.o.Roots.Root(p.Root)
-	return err == nil && !slices.ContainsFunc(files, func(f file) bool {
+	return err == nil && !slices.ContainsFunc(p.files, func(f file) bool {
 		st, err := root.Lstat(f.Disk)
 		return err != nil || !f.as(st)
 	})
@@ -229,9 +205,6 @@ func (p *pass) lost(ctx context.Context, f *file) error {
 	}
 	if p.tree == nil {
 		tree, err := p.look(ctx)
-		if backend.CodeOf(err) == pb.ErrorCode_ERROR_CODE_NOT_FOUND {
-			return errGone
-		}
 		if err != nil {
 			return err
 		}
@@ -249,21 +222,19 @@ func (p *pass) lost(ctx context.Context, f *file) error {
 
 // found notes what is wrong with a file. The first rot of a copy is stored, and so told, at once.
 func (p *pass) found(f *file, kind pb.FindingKind) {
-	if archive.IsRot(kind) && (!archive.IsRot(p.Findings[f.Path].Kind) || p.Findings[f.Path].Listed) {
+	if archive.IsRot(kind) && (!p.isRotten(f.Path) || p.Findings[f.Path].Listed) {
 		p.o.Rotten(p.id, f.Path)
 		if !p.alarmed {
 			p.alarmed, p.savedAt = true, time.Time{}
 		}
 	}
-	p.note(f, kind)
 	p.Place.Spoilt = true
-	x := p.Findings[f.Path]
-	x.Writable = kind == pb.FindingKind_FINDING_KIND_ROTTEN && writable(p.root, f)
+	x := finding{Kind: kind, Writable: kind == pb.FindingKind_FINDING_KIND_ROTTEN && writable(p.root, f)}
 	// The revision of a plain tree covers its bytes; that of a torrent only sizes and mtimes.
 	if b := f.Began; archive.IsRot(kind) && !p.plain() && b.Size > 0 {
 		x.FoundState = daemon.FileState(beneath.Stat{Size: b.Size, MtimeNS: b.Mtime, Ino: uint64(b.Inode), CtimeNS: b.Ctime})
 	}
-	p.Findings[f.Path] = x
+	p.setFinding(f, x)
 }
 
 // progressed is called whenever the place is one to go on from.
@@ -271,7 +242,7 @@ func (p *pass) progressed() error {
 	if p.o.Clock.Now().Sub(p.savedAt).Abs() < saveEvery {
 		return nil
 	}
-	return p.save(paused)
+	return p.save(paused, nil)
 }
 
 // outcome is how a run has ended.
@@ -283,25 +254,55 @@ const (
 	ended
 )
 
-func (p *pass) save(how outcome) error {
-	err := p.o.Store.Update(p.storing, "scrub.place", func(tx *store.Tx) error {
-		if ok, err := updateRecord(tx, p.record, how); err != nil || !ok {
-			if err == nil {
-				err = errReplaced
-			}
+// save stores how far the scrub is. with is more for the same transaction, or nil.
+func (p *pass) save(how outcome, with func(*store.Tx) error) error {
+	p.savedAt = p.o.Clock.Now()
+	return p.o.Store.Update(p.storing, "scrub.place", func(tx *store.Tx) error {
+		p.changed(tx, p.id)
+		if err := updateRecord(tx, p.record, how); err != nil || with == nil {
 			return err
 		}
-		p.changed(tx, p.id)
-		if p.storeRead != nil {
-			if err := p.storeRead(tx); err != nil {
+		return with(tx)
+	})
+}
+
+func (p *pass) putFiles(tx *store.Tx) error { return putFiles(tx, p.record) }
+
+// conclude ends a scrub that has been through all files. If all were good, they are the copy's reading as they were when it began.
+func (p *pass) conclude(ctx context.Context) error {
+	p.findLinks(ctx)
+	var begun []readFile
+	for _, f := range slices.SortedFunc(slices.Values(p.files), byPath) {
+		if f.Size > 0 && !(p.plain() && isLitter(f.Path)) {
+			begun = append(begun, readFile{f.Path, f.Disk, f.Began})
+		}
+	}
+	d, good := p.compare(p.Root, begun), !p.Place.Spoilt // a long scrub does not see a write into a file that it has passed
+	// An edit of a plain tree that was there at the beginning is part of the identity, and its bytes were read like all others.
+	if good && d.state != changed && !p.Partial {
+		p.ReadAt = p.Place.Began
+	}
+	maps.DeleteFunc(p.Findings, func(_ string, f finding) bool { return f.Earlier })
+	p.Place, p.EndedAt = nil, p.o.Clock.Now()
+	if good {
+		return p.save(ended, func(tx *store.Tx) error {
+			r, err := selectReadFiles(tx, p.id)
+			if err != nil {
 				return err
 			}
-		}
-		return putFiles(tx, p.record)
-	})
-	if err == nil {
-		p.savedAt = p.o.Clock.Now()
-		p.pending = pending{}
+			r.Sent = r.Sent || p.Sent
+			r.renew(backend.Location{RootID: p.Root, Dir: p.Dir}, p.Selection, !p.Partial, d)
+			return p.storeReading(tx, r)
+		})
 	}
-	return err
+	// Files in which it has found a fault are not to be queued again as they are.
+	if _, err := p.revise(p.storing, p.id, func(r *reading) error {
+		if now := p.compare(r.Root, r.files); d.state == asRead && now.state != asRead {
+			r.Queued, r.due = now.digest, false
+		}
+		return nil
+	}); err != nil {
+		return err
+	}
+	return p.save(ended, nil)
 }

@@ -27,7 +27,7 @@ type checker interface {
 	Gap(int64, torrent.PieceState)
 }
 
-func (p *pass) byPieces(ctx context.Context, files []file) error {
+func (p *pass) byPieces(ctx context.Context) error {
 	raw, err := p.o.Content.Metainfo(ctx, p.id)
 	if err != nil {
 		if backend.CodeOf(err) == pb.ErrorCode_ERROR_CODE_NOT_FOUND {
@@ -42,8 +42,8 @@ func (p *pass) byPieces(ctx context.Context, files []file) error {
 	r := &pieces{pass: p, m: m, byPath: map[string]*file{}, states: make([]torrent.PieceState, m.Pieces), v2File: -1, given: map[*file]bool{}}
 	defer func() { r.current.close() }()
 	r.v2 = m.NewV2Pieces(r.states)
-	for i := range files {
-		r.byPath[files[i].Path] = &files[i]
+	for i := range p.files {
+		r.byPath[p.files[i].Path] = &p.files[i]
 	}
 	first := 0 // file that may have bytes in the piece
 	for at := p.Place; at.Piece < m.Pieces; {

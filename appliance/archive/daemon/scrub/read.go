@@ -114,19 +114,18 @@ func (p *pass) blame(f *file) pb.FindingKind {
 // byDigests reads file by file.
 func (p *pass) byDigests(ctx context.Context) error {
 	good := map[[2]uint64]string{} // files with several names, by inode
-	at, passed := p.Place, 0
-	return p.access(ctx).eachFile(p.record, func(f *file) error {
-		passed++
-		if passed <= at.File {
-			return nil
-		}
+	for at := p.Place; at.File < len(p.files); {
+		f := &p.files[at.File]
 		if err := p.digest(ctx, f, good); err != nil && err != errNoted {
 			return err
 		}
 		at.Done += f.Size - at.Offset
 		at.File, at.Offset, at.Hash = at.File+1, 0, nil
-		return p.progressed()
-	})
+		if err := p.progressed(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (p *pass) digest(ctx context.Context, f *file, good map[[2]uint64]string) error {

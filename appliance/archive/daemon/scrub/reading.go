@@ -1,10 +1,17 @@
 package scrub
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"iter"
+	"maps"
 	"math/rand/v2"
+	"slices"
+	"strings"
 	"time"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/hashcache"
@@ -24,8 +31,9 @@ type reading struct {
 	id      string
 	version int64
 	readingState
-	edits fileEdits
-	bytes uint64 // of its files, once they were compared with the disk
+	files, stored []readFile // sorted by path: as they are to be, and as they were loaded
+	renewed       bool       // it is stored even if nothing differs, so that a listing under way does not take the copy for missing
+	bytes         uint64     // of its files, once they were compared with the disk
 }
 
 // readingState is a reading without its files.
@@ -103,7 +111,7 @@ func (r *reading) become(state pb.ReadState, path string) {
 
 // renew notes a new reading of the files, and how they differ already.
 func (r *reading) renew(at backend.Location, selection string, whole bool, d difference) {
-	r.Root, r.Dir, r.Selection = at.RootID, at.Dir, selection
+	r.Root, r.Dir, r.Selection, r.files, r.renewed = at.RootID, at.Dir, selection, d.files, true
 	r.Whole, r.missingAt, r.Tree, r.Queued, r.due = whole, time.Time{}, "", "", false
 	if r.become(d.state, d.path); d.state != asRead {
 		r.Queued, r.due = d.digest, d.state != changed || !r.inUse()
@@ -112,7 +120,12 @@ func (r *reading) renew(at backend.Location, selection string, whole bool, d dif
 
 // Verified records the files that a job has read and found good, by path, as they were when it opened them.
 func (s *Scrubber) Verified(ctx context.Context, tree *backend.Tree, read map[string]beneath.Stat) error {
-	return s.recordReading(ctx, tree, read, true)
+	_, err := s.revise(ctx, tree.Header.GetResource().GetResourceId(), func(r *reading) error {
+		r.Received = r.Received || tree.IsFolder()
+		s.followTree(r, tree, read, true)
+		return nil
+	})
+	return err
 }
 
 // Staged records the files that a job is about to send, whose verification at the target will vouch for them. That may still
@@ -131,63 +144,67 @@ func (s *Scrubber) Staged(ctx context.Context, tree *backend.Tree, sent func(ind
 			files[e.GetPath()] = st
 		}
 	}
-	return s.recordReading(ctx, tree, files, false)
+	_, err = s.revise(ctx, tree.Header.GetResource().GetResourceId(), func(r *reading) error {
+		if r.version == 0 || !r.Whole && r.State == asRead {
+			s.followTree(r, tree, files, false)
+		}
+		return nil
+	})
+	return err
 }
 
-func (s *Scrubber) recordReading(ctx context.Context, tree *backend.Tree, read map[string]beneath.Stat, proven bool) error {
+// StagedFolder records the digests of a plain tree that a job is about to send, and fails if it would send a corrupt file. Edited
+// files of a source enter its reading as the backend has hashed them.
+func (s *Scrubber) StagedFolder(ctx context.Context, tree *backend.Tree, sent func(index uint32) bool) error {
 	id := tree.Header.GetResource().GetResourceId()
-	_, err := s.revise(ctx, id, func(r *reading) (bool, error) {
-		r.Received = r.Received || proven && tree.IsFolder()
-		if !proven && r.version > 0 && (r.Whole || r.State != asRead) {
-			return false, nil
-		}
-		return true, s.followTree(ctx, r, tree, read, proven)
-	})
-	return err
-}
-
-// settleEdits takes the edited files of a source into its reading, as the backend has hashed them for a job.
-func (s *Scrubber) settleEdits(ctx context.Context, tree *backend.Tree) error {
-	_, err := s.revise(ctx, tree.Header.GetResource().GetResourceId(), func(r *reading) (bool, error) {
-		if r.version == 0 || !tree.IsFolder() {
-			return false, nil
-		}
-		r.Sent = true
-		if !r.inUse() || r.State != changed {
-			return false, nil
-		}
-		return true, s.followTree(ctx, r, tree, nil, false)
-	})
-	return err
-}
-
-func (s *Scrubber) followTree(ctx context.Context, r *reading, tree *backend.Tree, read map[string]beneath.Stat, proven bool) error {
-	whole := true
-	d, err := s.compare(tree.Location.RootID, func(do func(readFile) error) (err error) {
-		whole, err = s.access(ctx).merge(r).follow(tree, read, proven, do)
+	root, err := s.o.Roots.Root(tree.Location.RootID)
+	if err != nil {
 		return err
-	})
-	r.renew(tree.Location, tree.SelectionToken(), whole, d)
-	return err
-}
-
-// follow makes the reading one of a tree, and gives do each of its files. whole: it covers all of them.
-func (m *merge) follow(tree *backend.Tree, read map[string]beneath.Stat, proven bool, do func(readFile) error) (whole bool, err error) {
-	if m.version == 0 { // growing would hold a large list twice
-		m.edits.put = make([]readFile, 0, tree.Files.Len())
 	}
-	whole = true
-	for i, e := range regularFilesByPath(tree) {
-		if tree.IsFolder() && isLitter(e.GetPath()) {
-			continue
-		}
-		was, recorded, err := m.advance(e.GetPath())
-		if err != nil {
+	staged := &record{}
+	if err := s.amend(ctx, id, func(c *record) (bool, error) {
+		was, found := *c, maps.Clone(c.Findings)
+		if _, err := c.follow(root, tree, nil); err != nil {
 			return false, err
 		}
-		recorded = recorded && (!m.inUse() || was.Size != void)
+		// The edits are why the job runs, so they are not reported.
+		maps.DeleteFunc(c.Findings, func(path string, f finding) bool { return !archive.IsRot(f.Kind) && f.Kind != found[path].Kind })
+		staged, c.Gone, c.Sent = c, false, true
+		if slices.Equal(c.files, was.files) {
+			return !was.Sent || c.Tree != was.Tree, nil
+		}
+		c.Place = nil
+		return true, nil
+	}); err != nil {
+		return err
+	}
+	for _, e := range regularFiles(tree) {
+		if sent(e.GetIndex()) && staged.isRotten(e.GetPath()) {
+			return backend.Fail("INTEGRITY_FAILURE", "%s has other bytes under the same size and mtime, so nothing was sent; repair or accept it",
+				e.GetPath()).With("path", e.GetPath())
+		}
+	}
+	_, err = s.revise(ctx, id, func(r *reading) error {
+		if r.Sent = r.version > 0; r.inUse() && r.State == changed {
+			s.followTree(r, tree, nil, false)
+		}
+		return nil
+	})
+	return err
+}
+
+// followTree makes the reading one of a tree. read has files as a job has opened them; unless they are proven, what is recorded of
+// them stays.
+func (s *Scrubber) followTree(r *reading, tree *backend.Tree, read map[string]beneath.Stat, proven bool) {
+	before, whole := statsByPath(r.files), true
+	files := make([]readFile, 0, tree.Files.Len())
+	for i, e := range regularFiles(tree) {
+		was, recorded := before[e.GetPath()]
+		recorded = recorded && (!r.inUse() || was.Size != void)
 		f := readFile{e.GetPath(), tree.Files.DiskPath(i), was.fileStat}
 		switch st, ok := read[f.path]; {
+		case tree.IsFolder() && isLitter(f.path):
+			continue
 		case ok && (proven || !recorded):
 			f.fileStat = statOf(st)
 		case !e.GetSelected() && tree.Header.GetMetainfoAvailable():
@@ -199,12 +216,29 @@ func (m *merge) follow(tree *backend.Tree, read map[string]beneath.Stat, proven 
 			whole = false
 			continue
 		}
-		m.keep(f)
-		if err := do(f); err != nil {
-			return false, err
+		files = append(files, f)
+	}
+	slices.SortFunc(files, func(a, b readFile) int { return strings.Compare(a.path, b.path) })
+	r.renew(tree.Location, tree.SelectionToken(), whole, s.compare(tree.Location.RootID, files))
+}
+
+func statsByPath(files []readFile) map[string]readFile {
+	m := make(map[string]readFile, len(files))
+	for _, f := range files {
+		m[f.path] = f
+	}
+	return m
+}
+
+// regularFiles yields the files of a tree that a reading is about, with their places in it.
+func regularFiles(tree *backend.Tree) iter.Seq2[int, *pb.FileEntry] {
+	return func(yield func(int, *pb.FileEntry) bool) {
+		for i := range tree.Files.Len() {
+			if e := tree.Files.Entry(i); e.GetKind() == pb.FileKind_FILE_KIND_REGULAR && e.GetLogicalBytes() > 0 && !yield(i, e) {
+				return
+			}
 		}
 	}
-	return whole, m.end()
 }
 
 // Unlinked takes the ctime of files as they are now that the source of their job has removed its names for them.
@@ -219,31 +253,25 @@ func (s *Scrubber) Unlinked(ctx context.Context, now []hashcache.Key) error {
 	})
 }
 
-// revise loads a reading, an empty one if there is none, and stores what change makes of it; change reports whether to store
-// it even if nothing differs. It looks at the disk outside the transaction, and so runs again if somebody else has written meanwhile.
-func (s *Scrubber) revise(ctx context.Context, id string, change func(*reading) (renewed bool, err error)) (*reading, error) {
+// revise loads a reading, an empty one if there is none, and stores what change makes of it. change may look at the disk, so it runs
+// outside the transaction, and again if somebody else has written meanwhile.
+func (s *Scrubber) revise(ctx context.Context, id string, change func(*reading) error) (*reading, error) {
 	for {
-		var r *reading
-		if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
-			r, err = selectReading(tx, id)
-			return err
-		}); err != nil {
+		r, err := view(ctx, s, selectReadFiles, id)
+		if err != nil {
 			return nil, err
 		}
 		was := r.readingState
-		renewed, err := change(r)
-		if err != nil || !renewed && r.edits.empty() && r.readingState == was {
+		if err := change(r); err != nil || !r.renewed && r.readingState == was && slices.Equal(r.files, r.stored) {
 			return r, err
 		}
-		var stored bool
-		if err := s.o.Store.Update(ctx, "scrub.reading", func(tx *store.Tx) error {
-			now, err := selectReading(tx, id)
-			if stored = err == nil && now.version == r.version; !stored {
-				return err
+		err = s.o.Store.Update(ctx, "scrub.reading", func(tx *store.Tx) error {
+			if now, err := selectReading(tx, id); err != nil || now.version != r.version {
+				return cmp.Or(err, errReplaced)
 			}
-			edited := *r // the transaction may be repeated
-			return s.storeReading(tx, &edited)
-		}); err != nil || stored {
+			return s.storeReading(tx, r)
+		})
+		if !errors.Is(err, errReplaced) {
 			return r, err
 		}
 	}
@@ -253,10 +281,7 @@ func (s *Scrubber) storeReading(tx *store.Tx, r *reading) error {
 	if r.due {
 		tx.Hint(func() { poke(s.work) })
 	}
-	if err := putReading(tx, r); err != nil {
-		return err
-	}
-	return putReadFiles(tx, r)
+	return cmp.Or(putReading(tx, r), putReadFiles(tx, r))
 }
 
 // isLitter reports a file of a folder that no reading covers: other programs rewrite it all the time, and each change would have the

@@ -34,10 +34,15 @@ func selectReadFilesByCtime(tx store.Reader, root string, ctimes []int64) ([]rea
 		WHERE ctime_ns IN (SELECT value FROM json_each(?)) AND state ->> 'root' = ?`, string(list), root)
 }
 
-// selectReadFiles reads the files that follow a path.
-func selectReadFiles(tx store.Reader, id, after string, limit int) ([]readFile, error) {
-	return store.All(tx, scanReadFile, `SELECT path, disk, size, mtime_ns, inode, ctime_ns FROM read_files
-		WHERE resource_id = ? AND path > ? ORDER BY path LIMIT ?`, id, after, limit)
+// selectReadFiles reads a reading with its files.
+func selectReadFiles(tx store.Reader, id string) (*reading, error) {
+	r, err := selectReading(tx, id)
+	if err == nil {
+		r.stored, err = store.All(tx, scanReadFile, `SELECT path, disk, size, mtime_ns, inode, ctime_ns FROM read_files
+			WHERE resource_id = ? ORDER BY path`, id)
+		r.files = r.stored
+	}
+	return r, err
 }
 
 // selectExpected returns the copies that a listing should have, with the versions of their readings. One that was
@@ -83,23 +88,21 @@ func putReading(tx *store.Tx, r *reading) error {
 	return err
 }
 
-// putReadFiles stores the edits of a reading, and clears them.
+// putReadFiles writes only the files that differ from those that were loaded, so that it undoes no Relinked.
 func putReadFiles(tx *store.Tx, r *reading) error {
-	edits := r.edits
-	r.edits = fileEdits{}
-	if edits.dropAll {
-		if _, err := tx.Exec(`DELETE FROM read_files WHERE resource_id = ?`, r.id); err != nil {
-			return err
+	left := statsByPath(r.stored)
+	for _, f := range r.files {
+		was := left[f.path]
+		if delete(left, f.path); was == f {
+			continue
 		}
-	}
-	for _, path := range edits.drop {
-		if _, err := tx.Exec(`DELETE FROM read_files WHERE resource_id = ? AND path = ?`, r.id, path); err != nil {
-			return err
-		}
-	}
-	for _, f := range edits.put {
 		if _, err := tx.Exec(`INSERT OR REPLACE INTO read_files (resource_id, path, disk, size, mtime_ns, inode, ctime_ns) VALUES (?, ?, ?, ?, ?, ?, ?)`,
 			r.id, f.path, f.disk, f.Size, f.Mtime, f.Inode, f.Ctime); err != nil {
+			return err
+		}
+	}
+	for path := range left {
+		if _, err := tx.Exec(`DELETE FROM read_files WHERE resource_id = ? AND path = ?`, r.id, path); err != nil {
 			return err
 		}
 	}

@@ -3,13 +3,16 @@ package scrub
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/folder"
 	"signalbox/store"
@@ -21,7 +24,10 @@ type record struct {
 	version int64 // raised by each commit: a scrub of an earlier one stores nothing
 	wanted  urgency
 	state
-	pending pending
+	files []file
+
+	exists bool
+	text   string // of the state as it was loaded
 }
 
 // state is the part of a record that a scrub changes as it goes. It is stored as JSON.
@@ -84,6 +90,8 @@ type file struct {
 	Began fileStat `json:"b,omitzero"`
 }
 
+func byPath(a, b file) int { return strings.Compare(a.Path, b.Path) }
+
 func (f *file) version() folder.Version {
 	return folder.Version{Size: f.Size, Mtime: time.Unix(0, f.Mtime), Digest: f.SHA256}
 }
@@ -99,15 +107,89 @@ func (f *file) as(st beneath.Stat) bool {
 
 func (c *record) plain() bool { return c.V1 == "" && c.V2 == "" }
 
-func (c *record) rotten() bool {
-	return slices.ContainsFunc(slices.Collect(maps.Values(c.Findings)), func(f finding) bool { return archive.IsRot(f.Kind) })
+// rotten counts the corrupt files.
+func (c *record) rotten() (n int) {
+	for _, f := range c.Findings {
+		if archive.IsRot(f.Kind) {
+			n++
+		}
+	}
+	return n
 }
 
-func (c *record) note(f *file, kind pb.FindingKind) {
+func (c *record) isRotten(path string) bool { return archive.IsRot(c.Findings[path].Kind) }
+
+func (c *record) note(f *file, kind pb.FindingKind) { c.setFinding(f, finding{Kind: kind}) }
+
+func (c *record) setFinding(f *file, x finding) {
 	if c.Findings == nil {
 		c.Findings = map[string]finding{}
 	}
-	c.Findings[f.Path] = finding{Kind: kind, SHA256: f.SHA256}
+	x.SHA256 = f.SHA256
+	c.Findings[f.Path] = x
+}
+
+// errReplaced ends the work on a record or reading that somebody else has written meanwhile.
+var errReplaced = errors.New("the copy was committed again")
+
+// view reads what is stored of one copy.
+func view[T any](ctx context.Context, s *Scrubber, read func(store.Reader, string) (T, error), id string) (v T, err error) {
+	err = s.o.Store.View(ctx, func(tx store.Reader) (err error) {
+		v, err = read(tx, id)
+		return err
+	})
+	return v, err
+}
+
+// rewrite stores what change makes of a record, an empty one if there is none. change may look at the disk, so it runs outside the
+// transaction, and again if somebody else has written meanwhile. It returns the rest of the transaction; nil: nothing is stored.
+func (s *Scrubber) rewrite(ctx context.Context, id string, change func(*record) (put func(*store.Tx) error, err error)) error {
+	for {
+		c, err := view(ctx, s, selectWithFiles, id)
+		if err != nil {
+			return err
+		}
+		put, err := change(c)
+		if err != nil || put == nil {
+			return err
+		}
+		err = s.o.Store.Update(ctx, "scrub.record", func(tx *store.Tx) error {
+			now, err := selectRecord(tx, id)
+			if err != nil || now.version != c.version || now.text != c.text {
+				return cmp.Or(err, errReplaced)
+			}
+			s.changed(tx, id)
+			tx.Hint(func() { s.reconsider(func() {}) })
+			return put(tx)
+		})
+		if !errors.Is(err, errReplaced) {
+			return err
+		}
+	}
+}
+
+// amend stores a record if change reports that it has altered it. It leaves one alone while a refresh is exchanging its files.
+func (s *Scrubber) amend(ctx context.Context, id string, change func(*record) (altered bool, err error)) error {
+	return s.rewrite(ctx, id, func(c *record) (func(*store.Tx) error, error) {
+		if busy, err := view(ctx, s, isRefreshing, id); busy || err != nil {
+			return nil, err
+		}
+		if altered, err := change(c); err != nil || !altered {
+			return nil, err
+		}
+		return func(tx *store.Tx) error {
+			if busy, err := isRefreshing(tx, id); busy || err != nil {
+				return cmp.Or(err, errReplaced)
+			}
+			return cmp.Or(putCommitted(tx, c, false), want(tx, id, c.wanted))
+		}, nil
+	})
+}
+
+// isRefreshing reports a copy whose files differ from what is stored only until a job renews that, or rolls back.
+func isRefreshing(tx store.Reader, id string) (bool, error) {
+	ids, err := daemon.Refreshing(tx)
+	return slices.Contains(ids, id), err
 }
 
 // Committed records a copy that a job has committed. proven tells which files of the tree the job has read back, with the
@@ -118,55 +200,48 @@ func (s *Scrubber) Committed(ctx context.Context, tree *backend.Tree, proven fun
 	if err != nil {
 		return err
 	}
-	return s.rewrite(ctx, id, selectRevision, func(c *record) (func(*store.Tx) error, error) {
+	return s.rewrite(ctx, id, func(c *record) (func(*store.Tx) error, error) {
 		if c.Gone {
 			c.state = state{}
 		}
-		mended, found := c.rotten(), maps.Clone(c.Findings)
-		var repaired []file
-		f := follower{access: s.access(ctx), record: c, root: root, tree: tree, proven: proven, visit: func(f *file) {
-			if archive.IsRot(found[f.Path].Kind) && !archive.IsRot(c.Findings[f.Path].Kind) {
-				repaired = append(repaired, *f)
-			}
-		}}
-		unread, err := f.follow(f.parts(c))
+		was := record{state: state{Findings: maps.Clone(c.Findings)}}
+		unread, err := c.follow(root, tree, proven)
 		if err != nil {
 			return nil, err
 		}
-		others, err := s.repairedToo(ctx, id, root, repaired)
-		if err != nil {
+		// The others come first: once this record is stored, a repetition no longer sees what was repaired.
+		if err := s.repairedToo(ctx, c, root, func(path string) bool { return was.isRotten(path) && !c.isRotten(path) }); err != nil {
 			return nil, err
 		}
 		// What a job has removed or replaced is no news to anybody.
 		maps.DeleteFunc(c.Findings, func(_ string, f finding) bool { return c.plain() && !archive.IsRot(f.Kind) })
 		c.Place, c.Problem = nil, ""
 		return func(tx *store.Tx) error {
-			if err := putCommitted(tx, c, unread == 0); err != nil {
+			if err := putCommitted(tx, c, unread == 0); err != nil || was.rotten() == 0 || unread == 0 {
 				return err
 			}
-			if err := s.putRepaired(tx, others); err != nil {
-				return err
-			}
-			s.changed(tx, id)
-			tx.Hint(func() { s.reconsider(func() {}) })
-			if mended && unread > 0 {
-				return want(tx, id, atOnce)
-			}
-			return nil
+			return want(tx, id, atOnce)
 		}, nil
 	})
 }
 
-// putRepaired stores what repairedToo has found, and has those copies scrubbed.
-func (s *Scrubber) putRepaired(tx *store.Tx, others []*record) error {
-	for _, c := range others {
-		if err := checkVersion(tx, c.id, c.version); err != nil {
-			return err
-		}
-		if err := cmp.Or(putCommitted(tx, c, false), want(tx, c.id, atOnce)); err != nil {
-			return err
-		}
-		s.changed(tx, c.id)
+// accept records the present bytes of a folder's corrupt files as correct, unless there are more of them than the user was shown
+// (archive 11.6).
+func accept(tx *store.Tx, id string, shown int) error {
+	if shown == 0 {
+		return nil
 	}
-	return nil
+	c, err := selectWithFiles(tx, id)
+	if err != nil || !c.plain() || c.rotten() > shown {
+		return err
+	}
+	for i := range c.files {
+		if f := &c.files[i]; f.Other != "" && c.Findings[f.Path].Kind == pb.FindingKind_FINDING_KIND_ROTTEN {
+			f.SHA256, f.Other = f.Other, ""
+			delete(c.Findings, f.Path)
+			c.Tree, c.ReadAt = "", time.Time{} // the next scrub or job computes the new fingerprint
+		}
+	}
+	c.Place = nil
+	return putCommitted(tx, c, false)
 }

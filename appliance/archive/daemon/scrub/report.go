@@ -38,21 +38,9 @@ func (s *Scrubber) toTell(ids ...string) {
 	poke(s.changes)
 }
 
-// nextToTell adds the copy to told if a list waits for its report.
-func (s *Scrubber) nextToTell(told *[]awaited) (string, bool) {
+func (s *Scrubber) nextToTell() (string, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.awaited) > 0 {
-		id := s.awaited[0].id
-		for _, a := range s.awaited {
-			if a.id == id {
-				*told = append(*told, a)
-			}
-		}
-		s.awaited = slices.DeleteFunc(s.awaited, func(a awaited) bool { return a.id == id })
-		delete(s.untold, id)
-		return id, true
-	}
 	for id := range s.untold {
 		delete(s.untold, id)
 		return id, true
@@ -75,12 +63,11 @@ func (s *Scrubber) Report(ctx context.Context, client string, tell func(*pb.Copy
 		return err
 	}
 	for {
-		m, told, err := s.gather(ctx, client)
+		m, ends, err := s.gather(ctx, client)
 		if err != nil {
 			return err
 		}
 		if len(m.Copies) == 0 {
-			s.release(told) // their records are gone
 			select {
 			case <-s.changes:
 				continue
@@ -91,16 +78,45 @@ func (s *Scrubber) Report(ctx context.Context, client string, tell func(*pb.Copy
 		if _, err := tell(m); err != nil {
 			return err
 		}
-		s.release(told)
+		s.mu.Lock()
+		maps.Copy(s.told, ends)
+		close(s.stored)
+		s.stored = make(chan struct{})
+		s.mu.Unlock()
 		s.forgetGone(ctx, m)
 	}
 }
 
-// gather makes a message of what is untold, and returns the reports in it that lists wait for.
-func (s *Scrubber) gather(ctx context.Context, client string) (m *pb.CopyReports, told []awaited, err error) {
-	m = &pb.CopyReports{}
+// AwaitReports implements daemon.Scrubs. A scrub records what remains of a folder as read. From then on only its report says that
+// files were removed or cut short, so control must have that report before it judges a list.
+func (s *Scrubber) AwaitReports(ctx context.Context, list []*pb.ResourceSummary) error {
+	for _, m := range list {
+		for id := m.GetResource().GetResourceId(); archive.IsFolderID(id); {
+			s.mu.Lock()
+			told, stored := s.told[id], s.stored
+			s.mu.Unlock()
+			c, err := view(ctx, s, selectRecord, id)
+			if err != nil {
+				return err
+			}
+			if len(c.Findings) == 0 || c.EndedAt.IsZero() || c.EndedAt.Equal(told) {
+				break
+			}
+			select {
+			case <-stored:
+			case <-ctx.Done():
+				return context.Cause(ctx)
+			}
+		}
+	}
+	return nil
+}
+
+// gather makes a message of what is untold, and returns when the last scrub of each copy in it ended.
+func (s *Scrubber) gather(ctx context.Context, client string) (m *pb.CopyReports, ends map[string]time.Time, err error) {
+	m, ends = &pb.CopyReports{}, map[string]time.Time{}
 	for size := 0; size < messageBytes && len(m.Copies) < valid.MaxReports; {
-		id, ok := s.nextToTell(&told)
+		id, ok := s.nextToTell()
 		if !ok {
 			break
 		}
@@ -115,7 +131,8 @@ func (s *Scrubber) gather(ctx context.Context, client string) (m *pb.CopyReports
 		}); err != nil {
 			return nil, nil, err
 		}
-		if c != nil {
+		if c.exists {
+			ends[id] = c.EndedAt
 			r := c.report(client)
 			if !r.Gone {
 				r.SettledChangeId = last.SettledID
@@ -123,7 +140,7 @@ func (s *Scrubber) gather(ctx context.Context, client string) (m *pb.CopyReports
 			m.Copies, size = append(m.Copies, r), size+sizeOf(r)
 		}
 	}
-	return m, told, nil
+	return m, ends, nil
 }
 
 func (s *Scrubber) forgetGone(ctx context.Context, told *pb.CopyReports) {
@@ -157,7 +174,7 @@ func (c *record) report(client string) *pb.CopyReport {
 		r.DoneBytes = uint64(min(c.Place.Done, c.Bytes))
 	}
 	rank := func(path string) int {
-		if archive.IsRot(c.Findings[path].Kind) {
+		if c.isRotten(path) {
 			return 0
 		}
 		return 1

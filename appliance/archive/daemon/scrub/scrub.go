@@ -62,19 +62,18 @@ type Scrubber struct {
 	// departures is raised whenever more files have left their paths.
 	departures atomic.Int64
 
-	mu        sync.Mutex
-	settings  *settings     // nil until control has told them
-	steps     int           // at work
-	calmAt    time.Duration // when, by Clock.Elapsed, the last of them has been over for long enough
-	stop      func()        // interrupts the scrub at work
-	untold    map[string]bool
-	awaited   []awaited
-	delivered map[string]time.Time     // when the scrub of each folder ended whose report a list has last waited for
-	reads     string                   // the resource of the scrub at work
-	checked   map[string]time.Duration // when, by Clock.Elapsed, each copy was last compared with its reading
-	compared  map[string]comparison    // what the digests of each plain tree were last compared for
-	searched  map[string]comparison    // for which departures each one was last searched
-	left      map[string]bool          // resources that the daemon hashes for somebody who may wait
+	mu       sync.Mutex
+	settings *settings     // nil until control has told them
+	steps    int           // at work
+	calmAt   time.Duration // when, by Clock.Elapsed, the last of them has been over for long enough
+	stop     func()        // interrupts the scrub at work
+	untold   map[string]bool
+	told     map[string]time.Time     // when the last scrub of each copy ended, by the report that control has stored
+	stored   chan struct{}            // closed and replaced whenever control has stored reports
+	reads    string                   // the resource of the scrub at work
+	checked  map[string]time.Duration // when, by Clock.Elapsed, each copy was last compared with its reading
+	compared map[string]comparison    // what the digests of each plain tree were last compared for
+	left     map[string]bool          // resources that the daemon hashes for somebody who may wait
 }
 
 var _ daemon.Scrubs = (*Scrubber)(nil)
@@ -105,8 +104,8 @@ const (
 func New(o Options) *Scrubber {
 	return &Scrubber{o: o, limit: copyfile.NewBucket(o.Clock, o.ReadRate), work: make(chan struct{}, 1), changes: make(chan struct{}, 1),
 		calmAt: o.Clock.Elapsed(), stop: func() {}, untold: map[string]bool{}, left: map[string]bool{},
-		checked: map[string]time.Duration{}, compared: map[string]comparison{}, searched: map[string]comparison{},
-		delivered: map[string]time.Time{}}
+		checked: map[string]time.Duration{}, compared: map[string]comparison{},
+		told: map[string]time.Time{}, stored: make(chan struct{})}
 }
 
 func poke(c chan struct{}) {
@@ -156,7 +155,7 @@ func (s *Scrubber) Order(tx *store.Tx, c *pb.ScrubCopies) error {
 		if err := want(tx, id, how); err != nil {
 			return err
 		}
-		if err := amend(tx, id, c); err != nil {
+		if err := accept(tx, id, int(c.GetAcceptCount())); err != nil {
 			return err
 		}
 		s.changed(tx, id)
@@ -181,7 +180,6 @@ func (s *Scrubber) configure(ack *pb.CopyReportsAck) {
 
 // Run implements daemon.Scrubs.
 func (s *Scrubber) Run(ctx context.Context) {
-
 	loop.Loop{Clock: s.o.Clock, Hint: s.work, Turn: s.turn, Trouble: s.o.Trouble, Pause: time.Minute, MaxPause: lookEvery}.Run(ctx)
 }
 
@@ -251,7 +249,7 @@ func (s *Scrubber) choose(ctx context.Context, set *settings, now time.Time, ope
 				return err
 			}
 			if i := slices.IndexFunc(ids, func(id string) bool { return !slices.Contains(busy, id) }); i >= 0 {
-				c, err = selectRecord(tx, ids[i])
+				c, err = selectWithFiles(tx, ids[i])
 				return err
 			}
 		}

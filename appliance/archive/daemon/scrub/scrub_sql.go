@@ -3,48 +3,69 @@ package scrub
 import (
 	"encoding/json"
 	"math"
+	"slices"
 	"time"
 
 	"signalbox/store"
 )
 
-// selectRecord reads a record; nil if there is none.
-func selectRecord(tx store.Reader, id string) (*record, error) {
-	c := &record{id: id}
-	var text string
+// selectRecord reads a record without its files; an empty one if there is none.
+func selectRecord(tx store.Reader, id string) (c *record, err error) {
+	c = &record{id: id}
 	var wanted int
-	ok, err := store.Found(tx.QueryRow(`SELECT version, wanted, state FROM copies WHERE resource_id = ?`, id).Scan(&c.version, &wanted, &text))
-	if !ok {
-		return nil, err
+	c.exists, err = store.Found(tx.QueryRow(`SELECT version, wanted, state FROM copies WHERE resource_id = ?`, id).Scan(&c.version, &wanted, &c.text))
+	if !c.exists {
+		return c, err
 	}
 	c.wanted = urgency(wanted)
-	return c, store.FromJSON(text, &c.state)
+	return c, store.FromJSON(c.text, &c.state)
 }
 
-// selectOrEmpty reads a record; an empty one if there is none.
-func selectOrEmpty(tx store.Reader, id string) (*record, error) {
+func selectWithFiles(tx store.Reader, id string) (*record, error) {
 	c, err := selectRecord(tx, id)
-	if c == nil || err != nil {
-		return &record{id: id}, err
+	if err != nil {
+		return nil, err
 	}
-	return c, nil
+	return c, store.Each(tx, func(row *store.Row) error {
+		var text string
+		var part []file
+		if err := row.Scan(&text); err != nil {
+			return err
+		}
+		err := store.FromJSON(text, &part)
+		c.files = append(c.files, part...)
+		return err
+	}, `SELECT files FROM copy_files WHERE resource_id = ? ORDER BY first_path`, id)
 }
 
-// selectRevision includes the state, which a scrub writes without raising the version.
-func selectRevision(tx store.Reader, id string) (revision string, err error) {
-	err = tx.QueryRow(`SELECT coalesce((SELECT version || state FROM copies WHERE resource_id = ?), 'none')`, id).Scan(&revision)
-	return revision, err
+// partFiles is how many files of a folder one row holds. A torrent has one row, in its own order.
+const partFiles = 1000
+
+func putFiles(tx *store.Tx, c *record) error {
+	if _, err := tx.Exec(`DELETE FROM copy_files WHERE resource_id = ?`, c.id); err != nil {
+		return err
+	}
+	size := len(c.files) + 1
+	if c.plain() {
+		size = partFiles
+		slices.SortFunc(c.files, byPath)
+	}
+	for i, part := range slices.Collect(slices.Chunk(c.files, size)) {
+		text, err := json.Marshal(part)
+		if err == nil {
+			_, err = tx.Exec(`INSERT INTO copy_files (resource_id, first_path, files) VALUES (?, iif(?, '', ?), ?)`, c.id, i == 0, part[0].Path, string(text))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-// selectSuspects reads the other records that have findings or are being scrubbed.
-func selectSuspects(tx store.Reader, except string) ([]*record, error) {
-	ids, err := store.Column[string](tx, `SELECT resource_id FROM copies
+// selectSuspects returns the other copies that have findings or are being scrubbed.
+func selectSuspects(tx store.Reader, except string) ([]string, error) {
+	return store.Column[string](tx, `SELECT resource_id FROM copies
 		WHERE resource_id <> ? AND (state -> 'findings' IS NOT NULL OR state -> 'place' IS NOT NULL)`, except)
-	list := make([]*record, len(ids))
-	for i := 0; i < len(ids) && err == nil; i++ {
-		list[i], err = selectRecord(tx, ids[i])
-	}
-	return list, err
 }
 
 func selectIDs(tx store.Reader) ([]string, error) {
@@ -83,11 +104,11 @@ func putCommitted(tx *store.Tx, c *record, read bool) error {
 	return putFiles(tx, c)
 }
 
-// updateRecord stores how far a scrub is, unless a commit has replaced the record. One that has begun stays wanted.
-func updateRecord(tx *store.Tx, c *record, how outcome) (bool, error) {
+// updateRecord stores how far a scrub is, and fails with errReplaced if a commit has replaced the record. One that has begun stays wanted.
+func updateRecord(tx *store.Tx, c *record, how outcome) error {
 	text, err := json.Marshal(c.state)
 	if err != nil {
-		return false, err
+		return err
 	}
 	var retryAt int64
 	if how == troubled {
@@ -95,7 +116,10 @@ func updateRecord(tx *store.Tx, c *record, how outcome) (bool, error) {
 	}
 	res, err := tx.Exec(`UPDATE copies SET state = ?1, retry_at = ?2, wanted = iif(?3, 0, max(wanted, ?4)), aged_from = iif(?3, ?5, aged_from)
 		WHERE resource_id = ?6 AND version = ?7`, string(text), retryAt, how == ended, int(inHours), tx.Now(), c.id, c.version)
-	return err == nil && res.RowsAffected() == 1, err
+	if err == nil && res.RowsAffected() == 0 {
+		return errReplaced
+	}
+	return err
 }
 
 func deleteGone(tx *store.Tx, id string) error {

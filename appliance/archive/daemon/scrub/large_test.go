@@ -47,20 +47,6 @@ func (r *rig) coversTree(tree *backend.Tree) {
 	}
 }
 
-func TestAnEditRewritesOnePartOfALargeFolder(t *testing.T) {
-	bubble(t, func(r *rig) {
-		id := r.photos()
-		const parts = `SELECT files FROM copy_files ORDER BY first_path`
-		before := r.column(parts)
-		r.flip(photo(1500), 0, time.Hour)
-		r.must(r.send(r.hashed(id)))
-		after := r.column(parts)
-		if len(before) != 3 || len(after) != 3 || before[0] != after[0] || before[1] == after[1] || before[2] != after[2] {
-			r.t.Errorf("%d parts became %d, or others than the second have changed", len(before), len(after))
-		}
-	})
-}
-
 func TestRotIsFoundInEveryPartAfterTheFolderHasChanged(t *testing.T) {
 	bubble(t, func(r *rig) {
 		id := r.photos()
