@@ -72,12 +72,6 @@ type Backend interface {
 	// before the Quiesce that preceded RemoveEntry runs again, unless it is private and its copy seeds. Repeating it is
 	// harmless. Settings that a client refuses do not fail it: the warning names them.
 	RestoreEntry(ctx context.Context, resourceID, job string, copySeeds bool) (warning string, err error)
-
-	// MapPath turns a path as the backend names it into a content root and a path below it. The longest configured
-	// prefix wins; no mapping is PATH_UNMAPPED.
-	MapPath(backendPath string) (Location, error)
-	// UnmapPath is the reverse.
-	UnmapPath(l Location) (string, error)
 }
 
 // Description is what a backend says about itself.

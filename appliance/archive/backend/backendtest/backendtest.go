@@ -44,7 +44,6 @@ func Run(t *testing.T, open func(t *testing.T) Fixture) {
 		"selection":       selection,
 		"revision":        revision,
 		"quiesce":         quiesce,
-		"paths":           paths,
 		"hostile torrent": hostile,
 		"many at once":    manyAtOnce,
 		"secrets":         secrets,
@@ -472,27 +471,6 @@ func quiesce(t *testing.T, f Fixture) {
 	if now := tree(t, f, id).Header.GetBackendState(); now != state {
 		t.Errorf("state %v, was %v", now, state)
 	}
-}
-
-func paths(t *testing.T, f Fixture) {
-	for _, dir := range []string{"", "a", "a/b c/ä"} {
-		l := backend.Location{RootID: f.RootID, Dir: dir}
-		p, err := f.Backend.UnmapPath(l)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got, err := f.Backend.MapPath(p); err != nil || got != l {
-			t.Errorf("%v became %q and %v, %v", l, p, got, err)
-		}
-	}
-	for _, p := range []string{"/no/such/place", "", "relative"} {
-		_, err := f.Backend.MapPath(p)
-		wantCode(t, fmt.Sprintf("MapPath %q", p), err, archivepb.ErrorCode_ERROR_CODE_PATH_UNMAPPED)
-	}
-	_, err := f.Backend.UnmapPath(backend.Location{RootID: "no such root"})
-	wantCode(t, "UnmapPath", err, archivepb.ErrorCode_ERROR_CODE_PATH_UNMAPPED)
-	_, err = f.Backend.UnmapPath(backend.Location{RootID: f.RootID, Dir: "../x"})
-	wantCode(t, "UnmapPath", err, archivepb.ErrorCode_ERROR_CODE_PATH_UNSAFE)
 }
 
 func hostile(t *testing.T, f Fixture) {

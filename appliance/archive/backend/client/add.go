@@ -88,8 +88,8 @@ func (b *Backend) AddStopped(ctx context.Context, a backend.Addition) (string, e
 
 // add has the client hold a torrent as it is planned, stopped, and returns the view that it went by.
 func (b *Backend) add(ctx context.Context, v *view, s Settings, proven *verify.Result) (*view, error) {
-	m := v.m
-	dir, err := b.UnmapPath(v.at)
+	m := v.Meta
+	dir, err := b.UnmapPath(v.At)
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +106,7 @@ func (b *Backend) add(ctx context.Context, v *view, s Settings, proven *verify.R
 			v.about.Name, shown(m.Name), shown(t.Dir)).
 			With("root_id", at.RootID).With("path", shown(at.Dir))
 	}
-	if found && (t.Activity == Running || !hasNote(v.root, v.id, addingNote)) {
+	if found && (t.Activity == Running || !hasNote(v.Root, v.id, addingNote)) {
 		return b.hadBefore(ctx, v, proven)
 	}
 	if err := b.provePath(ctx, v.about, dir); err != nil {
@@ -128,8 +128,8 @@ func (b *Backend) add(ctx context.Context, v *view, s Settings, proven *verify.R
 			return nil, err
 		}
 	}
-	again := hasNote(v.root, v.id, addingNote)
-	if err := putNote(v.root, v.id, addingNote, v.raw); err != nil {
+	again := hasNote(v.Root, v.id, addingNote)
+	if err := putNote(v.Root, v.id, addingNote, v.raw); err != nil {
 		return nil, err
 	}
 	if !found {
@@ -178,17 +178,16 @@ func (b *Backend) plan(ctx context.Context, raw []byte, m *torrent.Metainfo, e e
 	if err != nil {
 		return nil, err
 	}
-	for i := range v.files {
-		f := &v.files[i]
+	for i, f := range v.Files {
 		if name, renamed := e.Names[i]; renamed {
-			f.name = name
+			f.Name = name
 		} else if a.NestsNames {
-			f.name = cmp.Or(m.Files[i].Nested, f.name)
+			f.Name = cmp.Or(m.Files[i].Nested, f.Name)
 		}
 		if _, out := slices.BinarySearch(e.Unselected, i); out {
-			f.selected = false
+			f.Selected = false
 		}
-		if err := checkName(v.at, f.name); err != nil {
+		if err := checkName(v.At, f.Name); err != nil {
 			return nil, err
 		}
 	}
@@ -201,10 +200,10 @@ func (b *Backend) hadBefore(ctx context.Context, plan *view, proven *verify.Resu
 	if err != nil {
 		return nil, err
 	}
-	for i := range v.files {
-		if v.files[i].selected != plan.files[i].selected {
+	for i := range v.Files {
+		if v.Files[i].Selected != plan.Files[i].Selected {
 			return nil, backend.Fail("RESOURCE_CONFLICT", "%s already has the torrent %q, with a different selection",
-				v.about.Name, shown(v.m.Name))
+				v.about.Name, shown(v.Meta.Name))
 		}
 	}
 	if err := b.learnProven(ctx, v, proven); err != nil {
@@ -215,25 +214,25 @@ func (b *Backend) hadBefore(ctx context.Context, plan *view, proven *verify.Resu
 
 // addition says how the client gets the content of a view that is proven.
 func (v *view) addition(dir string, s Settings) Add {
-	a := Add{Metainfo: v.raw, Dir: dir, Settings: s, Reading: Trusted, Flat: v.m.MultiFile && !v.about.NeedsPadding}
+	a := Add{Metainfo: v.raw, Dir: dir, Settings: s, Reading: Trusted, Flat: v.Meta.MultiFile && !v.about.NeedsPadding}
 	own, suffixed, padded := true, false, true
 	for k, i := range v.listed() {
-		f, t := &v.files[i], &v.m.Files[i]
+		f, t := v.Files[i], &v.Meta.Files[i]
 		if t.Kind == torrent.Padding {
-			padded = padded && (f.there || !v.sharesPieceWithSelected(i))
+			padded = padded && (f.There || !v.sharesPieceWithSelected(i))
 			if !v.sharesPieceWithSelected(i) {
 				a.Unwanted = append(a.Unwanted, k) // wanted, it would have its piece fetched
 			}
 			continue
 		}
-		if !f.selected {
+		if !f.Selected {
 			a.Unwanted = append(a.Unwanted, k)
 		}
-		own, a.Flat = own && f.name == t.Path, a.Flat && v.m.Name+"/"+f.name == t.Path
-		suffixed = suffixed || f.selected && f.alias != ""
+		own, a.Flat = own && f.Name == t.Path, a.Flat && v.Meta.Name+"/"+f.Name == t.Path
+		suffixed = suffixed || f.Selected && f.Alias != ""
 	}
 	switch {
-	case v.incomplete() >= 0 || !padded || !own && !a.Flat || v.m.NamesReplaced:
+	case v.Incomplete() != nil || !padded || !own && !a.Flat || v.Meta.NamesReplaced:
 		a.Reading = Blind
 	case len(a.Unwanted) > 0 || suffixed:
 		a.Reading = Checked
@@ -241,15 +240,9 @@ func (v *view) addition(dir string, s Settings) Add {
 	return a
 }
 
-// sharesPieceWithSelected is about padding, which fills the last piece of the files before it.
-func (v *view) sharesPieceWithSelected(i int) (shares bool) {
-	v.inPiece(v.m.Span(i).First, func(j int, _, _ int64) { shares = shares || v.files[j].selected })
-	return shares
-}
-
 // finish brings a torrent that the client was given to where it should be. Every part of it may have been done before.
 func (b *Backend) finish(ctx context.Context, v *view, a Add) (err error) {
-	if v.t, err = b.appeared(ctx, v.m); err != nil {
+	if v.t, err = b.appeared(ctx, v.Meta); err != nil {
 		return err
 	}
 	handle := v.t.Handle
@@ -263,7 +256,7 @@ func (b *Backend) finish(ctx context.Context, v *view, a Add) (err error) {
 	var t Torrent
 	switch {
 	case len(reselected) > 0:
-		t, err = b.awaitReselection(ctx, handle, v.totals().Selected)
+		t, err = b.awaitReselection(ctx, handle, v.Totals().Selected)
 	case a.Reading == Trusted && len(c.Renames) == 0:
 		t, err = b.verdict(ctx, handle, true)
 	default:
@@ -275,9 +268,9 @@ func (b *Backend) finish(ctx context.Context, v *view, a Add) (err error) {
 	v.t = t
 	if b.local(t.Dir) != b.local(a.Dir) || t.Managed || t.Activity == Running {
 		return backend.Fail("UNSAFE_STATE", "%s did not add %q as requested: stopped, and at its path %s",
-			v.about.Name, shown(v.m.Name), shown(a.Dir))
+			v.about.Name, shown(v.Meta.Name), shown(a.Dir))
 	}
-	if v.incomplete() < 0 {
+	if v.Incomplete() == nil {
 		if err := b.convince(ctx, v); err != nil {
 			return err
 		}
@@ -306,7 +299,7 @@ func (b *Backend) arrange(ctx context.Context, v *view, a Add) (Changes, reselec
 		left, err := b.changes(ctx, v, a)
 		done := len(left.Wanted)+len(left.Unwanted)+len(left.Renames) == 0
 		if err == nil && !done && waited > patience {
-			err = backend.Fail("UNSAFE_STATE", "%s does not accept the file selection or file names of %q", v.about.Name, shown(v.m.Name))
+			err = backend.Fail("UNSAFE_STATE", "%s does not accept the file selection or file names of %q", v.about.Name, shown(v.Meta.Name))
 		}
 		return done, err
 	})
@@ -328,12 +321,12 @@ func (b *Backend) changes(ctx context.Context, v *view, a Add) (c Changes, err e
 		}
 	}
 	for k, i := range v.listed() {
-		from, to := pathrule.Spell(list[k].Path), v.files[i].name
-		if from == to || v.m.Files[i].Kind == torrent.Padding {
+		from, to := pathrule.Spell(list[k].Path), v.Files[i].Name
+		if from == to || v.Meta.Files[i].Kind == torrent.Padding {
 			continue
 		}
 		for _, name := range []string{from, from + v.about.Suffix} { // the client would move it over the content
-			if _, err := v.root.Lstat(path.Join(v.at.Dir, name)); !beneath.IsNotFound(err) && !errors.Is(err, syscall.ENAMETOOLONG) {
+			if _, err := v.Root.Lstat(path.Join(v.At.Dir, name)); !beneath.IsNotFound(err) && !errors.Is(err, syscall.ENAMETOOLONG) {
 				return c, backend.Fail("PATH_CONFLICT", "%s cannot rename %s to %s while another file has the old name; move that away",
 					v.about.Name, shown(from), shown(to)).With("path", shown(name))
 			}
@@ -351,10 +344,10 @@ func (b *Backend) convince(ctx context.Context, v *view) (err error) {
 	if v.t.Diverted {
 		return backend.Fail("UNSAFE_STATE", "%s reports %q as incomplete, and a check might move it to the incomplete folder; turn that "+
 			"off for this torrent",
-			v.about.Name, shown(v.m.Name))
+			v.about.Name, shown(v.Meta.Name))
 	}
-	for i, t := range v.m.Files {
-		if v.about.NeedsPadding && t.Kind == torrent.Padding && !v.files[i].there && v.sharesPieceWithSelected(i) {
+	for i, t := range v.Meta.Files {
+		if v.about.NeedsPadding && t.Kind == torrent.Padding && !v.Files[i].There && v.sharesPieceWithSelected(i) {
 			return backend.Fail("RESOURCE_INCOMPLETE", "%s needs the padding %s as a file of %d zeros", v.about.Name, shown(t.Path), t.Bytes).With("path", shown(t.Path))
 		}
 	}
@@ -384,26 +377,24 @@ func (b *Backend) disagreement(ctx context.Context, v *view) error {
 	if i < 0 {
 		return v.wantsMore()
 	}
-	f := &v.files[v.listed()[i]]
+	f := v.Files[v.listed()[i]]
 	return backend.Fail("RESOURCE_INCOMPLETE", "%s does not accept %s, which was verified; check that its user can read the file (mode %04o, owner %d:%d)",
-		v.about.Name, shown(f.name), f.stat.Mode.Perm(), f.stat.UID, f.stat.GID).With("path", shown(f.name))
+		v.about.Name, shown(f.Name), f.Stat.Mode.Perm(), f.Stat.UID, f.Stat.GID).With("path", shown(f.Name))
 }
 
 // wantsMore is the error of a client that has all selected files, and yet not all that it wants.
 func (v *view) wantsMore() error {
-	for i, t := range v.m.Files {
-		if t.Kind != torrent.Regular || t.Bytes > 0 || !v.files[i].selected {
+	for i, t := range v.Meta.Files {
+		if t.Kind != torrent.Regular || t.Bytes > 0 || !v.Files[i].Selected {
 			continue
 		}
-		needed := false
-		v.inPiece(v.m.Span(i).First, func(j int, _, _ int64) { needed = needed || v.files[j].selected })
-		if name := shown(v.files[i].name); !needed {
+		if name := shown(v.Files[i].Name); !v.sharesPieceWithSelected(i) {
 			return backend.Fail("RESOURCE_INCOMPLETE", "%s would download a piece of unselected files, because the empty file %s lies amid them; "+
 				"unselect that file at the source", v.about.Name, name).With("path", name)
 		}
 	}
 	return backend.Fail("RESOURCE_INCOMPLETE", "%s has every selected file of %q, but still reports it as incomplete; see its log",
-		v.about.Name, shown(v.m.Name))
+		v.about.Name, shown(v.Meta.Name))
 }
 
 // added ends an addition. The torrent file is kept if the client does not give it back.
@@ -412,7 +403,7 @@ func (b *Backend) added(ctx context.Context, v *view) error {
 		return err
 	}
 	if _, _, err := b.clientsMetainfo(ctx, v.t); err != nil {
-		if err := putNote(v.root, v.id, keptNote, v.raw); err != nil {
+		if err := putNote(v.Root, v.id, keptNote, v.raw); err != nil {
 			return err
 		}
 	}

@@ -49,7 +49,7 @@ type Options struct {
 	TorrentsDir string
 	Cache       hashcache.Cache // nil: one in memory
 	Clock       clock.Clock     // nil: the system's
-	// Verify limits reading: BytesPerSecond, Readers and BufferBytes are used.
+	// Verify limits reading: only BytesPerSecond is used.
 	Verify verify.Options
 }
 
@@ -91,7 +91,7 @@ func New(o Options) (*Backend, error) {
 	if o.Clock == nil {
 		o.Clock = clock.System()
 	}
-	o.Verify = verify.Options{BytesPerSecond: o.Verify.BytesPerSecond, Readers: o.Verify.Readers, BufferBytes: o.Verify.BufferBytes, Clock: o.Clock}
+	o.Verify = verify.Options{BytesPerSecond: o.Verify.BytesPerSecond, Clock: o.Clock}
 	return &Backend{o: o, proven: map[string]bool{}, stopped: map[string]bool{}, edges: map[string]edgeProof{}}, nil
 }
 

@@ -84,9 +84,9 @@ func (b *Backend) ownFiles(ctx context.Context, t *Torrent, m *archivepb.Resourc
 }
 
 func (v *view) own() (o ownFiles) {
-	for i, t := range v.m.Files {
-		if f := &v.files[i]; t.Kind == torrent.Regular && f.selected {
-			if o.newest.Add(f.regular()); f.regular().Size != t.Bytes {
+	for i, t := range v.Meta.Files {
+		if f := v.Files[i]; t.Kind == torrent.Regular && f.Selected {
+			if o.newest.Add(f.RegularStat()); f.RegularStat().Size != t.Bytes {
 				o.lacking += uint64(t.Bytes)
 			}
 		}

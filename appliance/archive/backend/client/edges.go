@@ -1,13 +1,13 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"io"
 	"slices"
 
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/content"
 	"signalbox/appliance/archive/backend/disk"
 	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/files/partfile"
@@ -31,22 +31,27 @@ const (
 )
 
 // edges lists them in ascending order.
-func (v *view) edges() (pieces []int) {
-	for _, gap := range torrent.Coverage(v.m.Spans(func(i int) bool { return v.files[i].selected }), nil) {
-		pieces = append(pieces, int(gap.Piece))
-	}
-	return pieces
+func (v *view) edges() []torrent.Edge {
+	return v.Meta.Edges(func(i int) bool { return v.Files[i].Selected })
 }
 
-// inPiece calls each with the part of every file that lies in a piece.
-func (v *view) inPiece(piece int, each func(i int, offset, n int64)) {
-	from := int64(piece) * v.m.PieceBytes
-	to := from + v.m.PieceBytes
-	i, _ := slices.BinarySearchFunc(v.m.Files, from+1, func(f torrent.File, at int64) int { return cmp.Compare(f.Offset+f.Bytes, at) })
-	for ; i < len(v.m.Files) && v.m.Files[i].Offset < to; i++ {
-		if f := &v.m.Files[i]; f.Bytes > 0 {
-			start := max(from, f.Offset)
-			each(i, start-f.Offset, min(to, f.Offset+f.Bytes)-start)
+// sharesPieceWithSelected is about a file without bytes of its own: padding, or an empty one.
+func (v *view) sharesPieceWithSelected(i int) bool {
+	return slices.ContainsFunc(v.Meta.Parts(v.Meta.Span(i).First), func(p torrent.Part) bool { return v.Files[p.File].Selected })
+}
+
+// countEdges gives each selected file its bytes in edges, and in those that are good.
+func (v *view) countEdges(good func(piece int) bool) {
+	for _, f := range v.Files {
+		f.EdgeBytes, f.GoodEdgeBytes = 0, 0
+	}
+	for _, e := range v.edges() {
+		for _, p := range e.Parts {
+			if f := v.Files[p.File]; f.Selected {
+				if f.EdgeBytes += p.Bytes; good(e.Piece) {
+					f.GoodEdgeBytes += p.Bytes
+				}
+			}
 		}
 	}
 }
@@ -59,7 +64,7 @@ func (b *Backend) forgetEdges(id string) {
 
 // proveEdges fills in the edges of the selected files, and what the partfile holds.
 func (b *Backend) proveEdges(ctx context.Context, v *view, quick bool) error {
-	part, _ := partfile.Open(v.root, v.at.Dir, v.m) // one that cannot be read proves nothing
+	part, _ := partfile.Open(v.Root, v.At.Dir, v.Meta) // one that cannot be read proves nothing
 	if part != nil {
 		defer part.Close()
 		v.stored = part.Stored()
@@ -76,16 +81,16 @@ func (b *Backend) proveEdges(ctx context.Context, v *view, quick bool) error {
 	case proof.stamp == stamp:
 	case v.t.Activity == Running && !v.t.Complete: // it would be out of date at once
 		proof.good = nil
-	case quick && int64(len(pieces))*v.m.PieceBytes > quickEdgeBytes:
-		return backend.Fail("BUSY", "%d pieces that selected files of %q share with others have not been read yet", len(pieces), shown(v.m.Name))
+	case quick && int64(len(pieces))*v.Meta.PieceBytes > quickEdgeBytes:
+		return backend.Fail("BUSY", "%d pieces that selected files of %q share with others have not been read yet", len(pieces), shown(v.Meta.Name))
 	default:
 		proof = edgeProof{stamp, map[int]bool{}}
-		states := make([]torrent.PieceState, v.m.Pieces)
-		for _, piece := range pieces {
+		states := make([]torrent.PieceState, v.Meta.Pieces)
+		for _, e := range pieces {
 			if err := ctx.Err(); err != nil {
 				return err
 			}
-			proof.good[piece] = v.readEdge(piece, part, states)
+			proof.good[e.Piece] = v.readEdge(e, part, states)
 		}
 		b.mu.Lock()
 		if len(b.edges) >= maxEdgeProofs {
@@ -96,60 +101,52 @@ func (b *Backend) proveEdges(ctx context.Context, v *view, quick bool) error {
 		}
 		b.mu.Unlock()
 	}
-	for i := range v.files {
-		v.files[i].edgeBytes, v.files[i].goodEdgeBytes = 0, 0
-	}
-	for _, piece := range pieces {
-		v.inPiece(piece, func(i int, _, n int64) {
-			if f := &v.files[i]; f.selected {
-				f.edgeBytes += n
-				if proof.good[piece] {
-					f.goodEdgeBytes += n
-				}
-			}
-		})
-	}
+	v.countEdges(func(piece int) bool { return proof.good[piece] })
 	return nil
 }
 
 // edgeStamp names the state of all that the edges are read from; aged tells that it names only one.
-func (b *Backend) edgeStamp(v *view, pieces []int) (stamp [sha256.Size]byte, aged bool) {
+func (b *Backend) edgeStamp(v *view, pieces []torrent.Edge) (stamp [sha256.Size]byte, aged bool) {
 	h, now := sha256.New(), b.o.Clock.Now()
 	aged = true
 	add := func(piece int, k hashcache.Key) {
-		h.Write(appendNumbers(nil, uint64(piece), k.Device, k.Inode, uint64(k.Size), uint64(k.MtimeNS), uint64(k.CtimeNS)))
+		h.Write(content.AppendKey(content.AppendNumbers(nil, uint64(piece)), k))
 		k.MtimeNS = min(k.MtimeNS, k.CtimeNS) // one in the future would keep it young for ever
 		aged = aged && disk.Youth(k, now) == 0
 	}
-	add(0, hashcache.KeyOf(v.partfile))
-	for _, piece := range pieces {
-		v.inPiece(piece, func(i int, _, _ int64) { add(piece, hashcache.KeyOf(v.files[i].stat)) })
+	add(0, hashcache.KeyOf(v.Partfile))
+	for _, e := range pieces {
+		for _, p := range e.Parts {
+			add(e.Piece, v.Files[p.File].Key())
+		}
 	}
 	return [sha256.Size]byte(h.Sum(nil)), aged
 }
 
 // readEdge reports whether the piece is right. Unselected files that are not there are read from the partfile, if one is given.
-func (v *view) readEdge(piece int, part *partfile.File, states []torrent.PieceState) bool {
+func (v *view) readEdge(e torrent.Edge, part *partfile.File, states []torrent.PieceState) bool {
+	piece := e.Piece
 	states[piece] = torrent.Unchecked
-	sum := v.m.NewV1Pieces(states, piece)
-	v.inPiece(piece, func(i int, offset, n int64) {
+	sum := v.Meta.NewV1Pieces(states, piece)
+	for _, p := range e.Parts {
+		i, offset, n := p.File, p.Offset, p.Bytes
 		var got int64
-		switch t := &v.m.Files[i]; {
+		switch t := &v.Meta.Files[i]; {
 		case t.Kind == torrent.Padding:
 			sum.Zeros(n)
-			return
-		case v.usable(i):
-			if f, err := v.root.Open(v.diskPath(i)); err == nil {
+			continue
+		case v.Files[i].Usable():
+			if f, err := v.Root.Open(v.DiskPath(v.Files[i])); err == nil {
 				got, _ = io.Copy(pieceWriter{sum}, io.NewSectionReader(f, offset, n))
 				f.Close()
 			}
-		case part != nil && !v.files[i].selected:
+		case part != nil && !v.Files[i].Selected:
 			if slot, err := part.Piece(piece); err == nil {
-				got, _ = io.Copy(pieceWriter{sum}, io.NewSectionReader(slot, (t.Offset+offset)%v.m.PieceBytes, n))
+				got, _ = io.Copy(pieceWriter{sum}, io.NewSectionReader(slot, (t.Offset+offset)%v.Meta.PieceBytes, n))
 			}
 		}
 		sum.Gap(n-got, torrent.Bad)
-	})
+	}
 	sum.Close()
 	return states[piece] == torrent.Good
 }

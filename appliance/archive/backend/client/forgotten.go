@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"signalbox/appliance/archive/backend"
@@ -50,12 +49,12 @@ func (b *Backend) DropForgotten(ctx context.Context, id string, a backend.Additi
 	switch {
 	case err != nil:
 		return false, err
-	case !finished && !hasNote(v.root, id, addingNote): // somebody else has added it
+	case !finished && !hasNote(v.Root, id, addingNote): // somebody else has added it
 		return false, nil
-	case !slices.ContainsFunc(v.files, func(f file) bool { return f.there }): // a user has moved it with its files
+	case !v.AnyThere(): // a user has moved it with its files
 		return false, nil
 	}
-	if err := putNote(v.root, id, addingNote, raw); err != nil {
+	if err := putNote(v.Root, id, addingNote, raw); err != nil {
 		return false, err
 	}
 	if err := record(); err != nil {

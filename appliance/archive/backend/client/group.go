@@ -184,9 +184,9 @@ func (b *Backend) Related(ctx context.Context, ids []string, linked []backend.Fi
 			return nil, err
 		}
 		if err == nil && v.own().lacking == 0 {
-			h.RootID = v.at.RootID
-			for i := range v.files {
-				h.Files = append(h.Files, backend.HeldFile{Name: v.diskPath(i), Stat: v.files[i].stat, Complete: v.completed(i) == v.m.Files[i].Bytes})
+			h.RootID = v.At.RootID
+			for i := range v.Files {
+				h.Files = append(h.Files, backend.HeldFile{Name: v.DiskPath(v.Files[i]), Stat: v.Files[i].Stat, Complete: v.Files[i].Completed() == v.Meta.Files[i].Bytes})
 			}
 		}
 		out = append(out, h)

@@ -13,6 +13,7 @@ import (
 
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/content"
 	"signalbox/appliance/archive/files/torrent"
 )
 
@@ -97,7 +98,7 @@ func (b *Backend) summaries(ctx context.Context, a *About, list []Torrent, watch
 func (b *Backend) askShape(ctx context.Context, a *About, t Torrent, rough shape) (shape, error) {
 	if a.NeedsPadding { // it knows neither padding nor v2 hashes
 		if v, err := b.describe(ctx, t); err == nil {
-			s := shapeOf(v, v.totals())
+			s := shapeOf(v, v.Totals())
 			b.memory.keepShape(t, s)
 			return s, nil
 		}
@@ -161,16 +162,16 @@ func summarize(a *About, t *Torrent, s shape, at backend.Location, w *watch) *ar
 // fetched from one revision.
 func token(list []*archivepb.ResourceSummary, disturbances uint64) string {
 	h := sha256.New()
-	b := appendNumbers(nil, disturbances)
+	b := content.AppendNumbers(nil, disturbances)
 	for _, m := range list {
 		completed := m.CompletedSelectedBytes
 		if m.BackendState == archivepb.BackendState_BACKEND_STATE_DOWNLOADING || m.BackendState == archivepb.BackendState_BACKEND_STATE_CHECKING {
 			completed = 0
 		}
-		b = appendNumbers(b, uint64(m.BackendState), m.LogicalBytes, m.SelectedBytes, completed)
+		b = content.AppendNumbers(b, uint64(m.BackendState), m.LogicalBytes, m.SelectedBytes, completed)
 		for _, text := range [...]string{m.Resource.ResourceId, m.Resource.Identity.DisplayName, m.ContentRootId, m.RelativeDir, m.Category,
 			strings.Join(m.Labels, "\x00"), backend.StateToken(m)} {
-			b = append(appendNumbers(b, uint64(len(text))), text...)
+			b = append(content.AppendNumbers(b, uint64(len(text))), text...)
 		}
 		h.Write(b)
 		b = b[:0]

@@ -8,8 +8,8 @@ import (
 
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/content"
 	"signalbox/appliance/archive/files/beneath"
-	"signalbox/appliance/archive/files/torrent"
 )
 
 // memory keeps between listings what would cost a call or a look at the disk for every torrent.
@@ -128,39 +128,34 @@ func (m *memory) keepShape(t Torrent, s shape) {
 }
 
 func shapeOf(v *view, sum *archivepb.ContentTotals) shape {
-	s := shape{v2: v.m.V2Hex(), files: uint32(sum.FileCount), logical: sum.Logical, selected: sum.Selected, privacy: backend.Privacy(&v.m.Private)}
-	s.listDigest = v.listDigest
-	var selection backend.Selection
-	for i, t := range v.m.Files {
-		if t.Kind != torrent.Padding {
-			selection.Add(t.Bytes, v.files[i].selected)
-		}
-		if f := &v.files[i]; t.Kind == torrent.Regular && f.selected {
-			s.addWanted(f.name, t.Bytes)
+	s := shape{v2: v.Meta.V2Hex(), files: uint32(sum.FileCount), logical: sum.Logical, selected: sum.Selected, privacy: backend.Privacy(&v.Meta.Private)}
+	s.listDigest, s.selection = v.listDigest, v.Selection()
+	for _, f := range v.Files {
+		if f.Kind == content.Regular && f.Selected {
+			s.addWanted(f.Name, f.Logical)
 		}
 	}
-	s.selection = selection.Message()
 	return s
 }
 
 // looked takes what a view has found.
 func (m *memory) looked(v *view, revision string, now time.Time) {
-	sum := v.totals()
+	sum := v.Totals()
 	m.keepShape(v.t, shapeOf(v, sum))
-	complete := v.incomplete() < 0
+	complete := v.Incomplete() == nil
 	if !complete { // an older walk would say otherwise when the watch has ended
 		m.keepWalk(v.t.Handle, nil)
 	}
 	if v.t.Activity == Running && !v.t.Complete {
 		return // its files change all the time
 	}
-	w := &watch{t: v.t, at: now, root: v.root, files: map[string]beneath.Stat{}, completed: sum.CompletedSelected, complete: complete,
+	w := &watch{t: v.t, at: now, root: v.Root, files: map[string]beneath.Stat{}, completed: sum.CompletedSelected, complete: complete,
 		newest: v.own().newest}
-	if len(v.files) <= maxWatchedEach {
+	if len(v.Files) <= maxWatchedEach {
 		w.revision = revision
 	}
-	for i := range min(len(v.files), maxWatchedEach) {
-		w.files[v.diskPath(i)] = v.files[i].stat
+	for i := range min(len(v.Files), maxWatchedEach) {
+		w.files[v.DiskPath(v.Files[i])] = v.Files[i].Stat
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

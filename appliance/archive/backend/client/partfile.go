@@ -24,7 +24,7 @@ func (v *view) savePartfile(ctx context.Context, saved string) error {
 	}
 	temp, err := v.duplicate(ctx, v.partfileName)
 	if err == nil {
-		err = unlinkAll(v.root, saved)
+		err = unlinkAll(v.Root, saved)
 	}
 	if err != nil {
 		return err
@@ -35,14 +35,14 @@ func (v *view) savePartfile(ctx context.Context, saved string) error {
 // putPartfileBack undoes the deletion of a partfile that was saved. One that is still there may be about to be deleted, so that
 // is waited for, unless the client turns out to keep the torrent.
 func (b *Backend) putPartfileBack(ctx context.Context, v *view, saved string) (wasSaved bool, err error) {
-	if _, err := v.root.Lstat(saved); beneath.IsNotFound(err) {
+	if _, err := v.Root.Lstat(saved); beneath.IsNotFound(err) {
 		return false, nil
 	} else if err != nil {
 		return false, err
 	}
 	return true, b.poll(ctx, func(waited time.Duration) (bool, error) {
 		if v.lookForPartfile(); v.partfileName != "" {
-			_, held, err := b.holding(ctx, v.m)
+			_, held, err := b.holding(ctx, v.Meta)
 			return v.about.PartfileFormat == "" || held && waited > stale || waited > patience, err
 		}
 		temp, err := v.duplicate(ctx, saved)
@@ -53,7 +53,7 @@ func (b *Backend) putPartfileBack(ctx context.Context, v *view, saved string) (w
 	})
 }
 
-func (v *view) usualPartfile() string { return path.Join(v.at.Dir, partfile.Names(v.m)[0]) }
+func (v *view) usualPartfile() string { return path.Join(v.At.Dir, partfile.Names(v.Meta)[0]) }
 
 // savedBeside is the partfile's second name during takeOut. Should nobody end that, a person finds the file where it belongs.
 func (v *view) savedBeside() string { return v.usualPartfile() + ".saved" }
@@ -74,34 +74,34 @@ func (b *Backend) endTakeOut(ctx context.Context, v *view) error {
 	if wasSaved, err := b.putPartfileBack(ctx, v, v.savedBeside()); err != nil || !wasSaved {
 		return err
 	}
-	return unlinkAll(v.root, v.savedBeside())
+	return unlinkAll(v.Root, v.savedBeside())
 }
 
 // duplicate gives the bytes of a file a temporary name, so that publish can make them appear whole or not at all.
 func (v *view) duplicate(ctx context.Context, from string) (temp string, err error) {
 	temp = noteName(v.id, copyNote)
-	if err := errors.Join(disk.MakeDir(v.root, notesDir), unlinkAll(v.root, temp)); err != nil {
+	if err := errors.Join(disk.MakeDir(v.Root, notesDir), unlinkAll(v.Root, temp)); err != nil {
 		return "", err
 	}
 	methods := []archivepb.MaterializeMethod{archivepb.MaterializeMethod_MATERIALIZE_METHOD_HARDLINK, archivepb.MaterializeMethod_MATERIALIZE_METHOD_COPY_SPARSE}
-	_, err = copyfile.Place(ctx, v.root, from, v.root, temp, methods, copyfile.Options{Mode: 0o644, SkipDigest: true})
+	_, err = copyfile.Place(ctx, v.Root, from, v.Root, temp, methods, copyfile.Options{Mode: 0o644, SkipDigest: true})
 	return temp, err
 }
 
 func (v *view) publish(ctx context.Context, temp, name string) error {
-	err := v.root.RenameNoReplace(temp, v.root, name)
+	err := v.Root.RenameNoReplace(temp, v.Root, name)
 	if beneath.IsCrossDevice(err) { // a pool of disks renames only within one of them
 		near := path.Join(path.Dir(name), disk.TempPrefix+path.Base(temp))
-		if err = unlinkAll(v.root, near); err == nil {
-			_, err = copyfile.Copy(ctx, v.root, temp, v.root, near, copyfile.Options{Mode: 0o644})
+		if err = unlinkAll(v.Root, near); err == nil {
+			_, err = copyfile.Copy(ctx, v.Root, temp, v.Root, near, copyfile.Options{Mode: 0o644})
 		}
 		if err == nil {
-			err = errors.Join(v.root.RenameNoReplace(near, v.root, name), unlinkAll(v.root, near, temp))
+			err = errors.Join(v.Root.RenameNoReplace(near, v.Root, name), unlinkAll(v.Root, near, temp))
 		}
 	}
 	if err != nil {
 		return err
 	}
-	_, err = v.root.SyncDir(path.Dir(name))
+	_, err = v.Root.SyncDir(path.Dir(name))
 	return err
 }

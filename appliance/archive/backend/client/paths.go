@@ -62,12 +62,13 @@ func (b *Backend) local(clientPath string) string {
 	return p
 }
 
-// MapPath implements backend.Backend.
+// MapPath turns a path of the client into a content root and a path below it. The longest configured prefix wins; no mapping is
+// PATH_UNMAPPED.
 func (b *Backend) MapPath(clientPath string) (backend.Location, error) {
 	return disk.Locate(b.o.Roots, b.local(clientPath), clientPath)
 }
 
-// UnmapPath implements backend.Backend.
+// UnmapPath is the reverse.
 func (b *Backend) UnmapPath(l backend.Location) (string, error) {
 	r, err := disk.FindRoot(b.o.Roots, l.RootID)
 	if err != nil {

@@ -21,7 +21,7 @@ type reselection map[int]int64
 // attempt saved. A file that does not match the torrent may have been edited since, so it keeps its current mtime.
 func (v *view) recordReselection(wanted []int) (reselection, error) {
 	saved, mtimes := reselection{}, reselection{}
-	data, err := v.root.ReadFile(noteName(v.id, mtimesNote), maxEntryBytes)
+	data, err := v.Root.ReadFile(noteName(v.id, mtimesNote), maxEntryBytes)
 	if err == nil {
 		_ = json.Unmarshal(data, &saved) // a damaged note loses only mtimes and must not block a restore
 	} else if !beneath.IsNotFound(err) {
@@ -29,10 +29,10 @@ func (v *view) recordReselection(wanted []int) (reselection, error) {
 	}
 	for k, i := range v.listed() {
 		original, known := saved[k]
-		if known && original != 0 && v.completed(i) == v.m.Files[i].Bytes { // 0: the file was missing
+		if known && original != 0 && v.Files[i].Completed() == v.Meta.Files[i].Bytes { // 0: the file was missing
 			mtimes[k] = original
 		} else if _, isWanted := slices.BinarySearch(wanted, k); known || isWanted {
-			mtimes[k] = v.files[i].stat.MtimeNS
+			mtimes[k] = v.Files[i].Stat.MtimeNS
 		}
 	}
 	if len(mtimes) == 0 {
@@ -41,7 +41,7 @@ func (v *view) recordReselection(wanted []int) (reselection, error) {
 	if data, err = json.Marshal(mtimes); err != nil {
 		return nil, err
 	}
-	return mtimes, putNote(v.root, v.id, mtimesNote, data)
+	return mtimes, putNote(v.Root, v.id, mtimesNote, data)
 }
 
 // awaitReselection waits until the client's word about a torrent counts the files that were just selected again. Until then it
@@ -64,18 +64,18 @@ func (b *Backend) awaitReselection(ctx context.Context, handle string, selectedB
 // awaitReturn waits until the client has given the files that were selected again their names back. reselected are places in
 // its list of files.
 func (b *Backend) awaitReturn(ctx context.Context, v *view, reselected []int) error {
-	listed, incomplete := v.listed(), v.incomplete() >= 0
+	listed, incomplete := v.listed(), v.Incomplete() != nil
 	exists := func(name string) bool {
-		_, err := v.root.Lstat(path.Join(v.at.Dir, name))
+		_, err := v.Root.Lstat(path.Join(v.At.Dir, name))
 		return err == nil
 	}
 	return b.poll(ctx, func(waited time.Duration) (bool, error) {
 		at := slices.IndexFunc(reselected, func(k int) bool {
-			f := &v.files[listed[k]]
-			return f.there && !exists(f.name) && !(incomplete && exists(f.name+v.about.Suffix))
+			f := v.Files[listed[k]]
+			return f.There && !exists(f.Name) && !(incomplete && exists(f.Name+v.about.Suffix))
 		})
 		if at >= 0 && waited > patience {
-			name := shown(v.files[listed[reselected[at]]].name)
+			name := shown(v.Files[listed[reselected[at]]].Name)
 			return false, backend.Fail("UNSAFE_STATE", "%s has deselected and moved %s, and does not move it back; remove its name from the client's "+
 				"excluded file names", v.about.Name, name).With("path", name)
 		}
@@ -89,10 +89,10 @@ func (b *Backend) awaitReturn(ctx context.Context, v *view, reselected []int) er
 func (v *view) restoreMtimes(reselected reselection) {
 	listed := v.listed()
 	for k, mtime := range reselected {
-		f := &v.files[listed[k]]
-		name := path.Join(v.at.Dir, f.name)
-		if now, err := v.root.Lstat(name); err == nil && f.there && now.Size == f.stat.Size && now.MtimeNS != mtime {
-			_ = v.root.SetTime(name, time.Unix(0, mtime))
+		f := v.Files[listed[k]]
+		name := path.Join(v.At.Dir, f.Name)
+		if now, err := v.Root.Lstat(name); err == nil && f.There && now.Size == f.Stat.Size && now.MtimeNS != mtime {
+			_ = v.Root.SetTime(name, time.Unix(0, mtime))
 		}
 	}
 }

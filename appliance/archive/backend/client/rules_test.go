@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -197,4 +198,33 @@ func incompleteNamesAreRead(t *testing.T, start starter) {
 	found, err := r.Check(t.Context(), s.id, nil)
 	must(t, err)
 	must(t, found.Err)
+}
+
+func TestPathsMapBothWays(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, mock("transmission 4.1.4"), clienttest.Options{})
+	for _, dir := range []string{"", "a", "a/b c/ä"} {
+		l := backend.Location{RootID: "main", Dir: dir}
+		p, err := r.UnmapPath(l)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := r.MapPath(p); err != nil || got != l {
+			t.Errorf("%v became %q and %v, %v", l, p, got, err)
+		}
+	}
+	for _, p := range []string{"/no/such/place", "", "relative"} {
+		_, err := r.MapPath(p)
+		if backend.CodeOf(err) != archivepb.ErrorCode_ERROR_CODE_PATH_UNMAPPED {
+			t.Errorf("%s: %v", fmt.Sprintf("MapPath %q", p), err)
+		}
+	}
+	_, err := r.UnmapPath(backend.Location{RootID: "no such root"})
+	if backend.CodeOf(err) != archivepb.ErrorCode_ERROR_CODE_PATH_UNMAPPED {
+		t.Errorf("%s: %v", "UnmapPath", err)
+	}
+	_, err = r.UnmapPath(backend.Location{RootID: "main", Dir: "../x"})
+	if backend.CodeOf(err) != archivepb.ErrorCode_ERROR_CODE_PATH_UNSAFE {
+		t.Errorf("%s: %v", "UnmapPath", err)
+	}
 }

@@ -26,8 +26,8 @@ func (b *Backend) activate(ctx context.Context, id string, forced bool) (archive
 	if err := b.prove(ctx, proven); err != nil {
 		return 0, err
 	}
-	if i := proven.incomplete(); i >= 0 {
-		name := shown(proven.m.Files[i].Path)
+	if f := proven.Incomplete(); f != nil {
+		name := shown(f.Path)
 		return 0, backend.Fail("RESOURCE_INCOMPLETE", "the file %s is not complete", name).With("path", name)
 	}
 	if _, err := b.idle(ctx, proven.t.Handle); err != nil {
@@ -37,9 +37,9 @@ func (b *Backend) activate(ctx context.Context, id string, forced bool) (archive
 	if err != nil {
 		return 0, err
 	}
-	for i := range v.files {
-		if f, was := &v.files[i], &proven.files[i]; f.selected != was.selected || f.selected && !f.stat.Unchanged(was.stat) {
-			return 0, backend.Fail("STALE_FINGERPRINT", "the content of %q changed before it was started", shown(v.m.Name))
+	for i := range v.Files {
+		if f, was := v.Files[i], proven.Files[i]; f.Selected != was.Selected || f.Selected && !f.Stat.Unchanged(was.Stat) {
+			return 0, backend.Fail("STALE_FINGERPRINT", "the content of %q changed before it was started", shown(v.Meta.Name))
 		}
 	}
 	if v.t.Activity != Running || !v.t.Complete {
@@ -123,25 +123,15 @@ func (b *Backend) Unquiesce(ctx context.Context, id string, earlier archivepb.Ba
 		if err != nil {
 			return err
 		}
-		if err := b.recall(ctx, v); err != nil {
+		if _, err := b.prover().Recall(ctx, &v.State); err != nil {
 			return err
 		}
-		if !v.refuted() {
+		v.countEdges(func(int) bool { return true }) // they are left to the client
+		if v.Incomplete() == nil {
 			if _, err := b.start(ctx, t.Handle, false); err != nil {
 				return err
 			}
 		}
 	}
 	return b.dropNotes(id, stoppedNote)
-}
-
-// refuted reports whether the disk or a reading speaks against a client that says it has all. Its edges are left to it.
-func (v *view) refuted() bool {
-	for _, piece := range v.edges() {
-		v.inPiece(piece, func(i int, _, n int64) {
-			v.files[i].edgeBytes += n
-			v.files[i].goodEdgeBytes += n
-		})
-	}
-	return v.incomplete() >= 0
 }

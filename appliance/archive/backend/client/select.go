@@ -24,11 +24,11 @@ func (b *Backend) Select(ctx context.Context, id string, files archive.IndexSet)
 	}
 	var added []int
 	for _, i := range v.listed() {
-		if f := &v.files[i]; !f.selected && files.Contains(uint32(i)) {
-			f.selected, added = true, append(added, i)
+		if f := v.Files[i]; !f.Selected && files.Contains(uint32(i)) {
+			f.Selected, added = true, append(added, i)
 		}
 	}
-	if len(added) == 0 && !hasNote(v.root, id, mtimesNote) { // The note outlives an interrupted call.
+	if len(added) == 0 && !hasNote(v.Root, id, mtimesNote) { // The note outlives an interrupted call.
 		return nil
 	}
 	forced := v.t.Forced
@@ -57,7 +57,7 @@ func (b *Backend) stopToSelect(ctx context.Context, v *view) error {
 			return err
 		} else if deletes {
 			return backend.Fail("UNSAFE_STATE", "%s may delete %q at its share limit once it is no longer forced to seed; remove the torrent's limits there",
-				v.about.Name, shown(v.m.Name))
+				v.about.Name, shown(v.Meta.Name))
 		}
 	}
 	return b.stop(ctx, t.Handle)
@@ -65,11 +65,11 @@ func (b *Backend) stopToSelect(ctx context.Context, v *view) error {
 
 func (b *Backend) selectAndCheck(ctx context.Context, v *view, added []int) error {
 	for _, i := range added {
-		if t := &v.m.Files[i]; v.files[i].regular().Size != t.Bytes {
+		if t := &v.Meta.Files[i]; v.Files[i].RegularStat().Size != t.Bytes {
 			return backend.Fail("RESOURCE_INCOMPLETE", "the file %s is not complete", shown(t.Path)).With("path", shown(t.Path))
 		}
 	}
-	if hasNote(v.root, v.id, mtimesNote) { // Only files that are proven get the mtimes back that an interrupted call has saved.
+	if hasNote(v.Root, v.id, mtimesNote) { // Only files that are proven get the mtimes back that an interrupted call has saved.
 		if err := b.prove(ctx, v); err != nil {
 			return err
 		}
@@ -86,7 +86,7 @@ func (b *Backend) selectAndCheck(ctx context.Context, v *view, added []int) erro
 	if err != nil {
 		return err
 	}
-	if v.t, err = b.awaitReselection(ctx, v.t.Handle, v.totals().Selected); err != nil {
+	if v.t, err = b.awaitReselection(ctx, v.t.Handle, v.Totals().Selected); err != nil {
 		return err
 	}
 	if err := b.convince(ctx, v); err != nil {
@@ -101,14 +101,14 @@ func (b *Backend) selectAndCheck(ctx context.Context, v *view, added []int) erro
 
 // unselectedName is the only name under which qBittorrent looks for an unselected file of a torrent that it has loaded.
 func (v *view) unselectedName(i int) string {
-	dir, base := path.Split(v.files[i].name)
+	dir, base := path.Split(v.Files[i].Name)
 	if v.about.PutsAside {
 		dir += v.about.UnwantedDir
 	}
-	if v.about.Renames && v.files[i].claimed < v.m.Files[i].Bytes {
+	if v.about.Renames && v.Files[i].Claimed < v.Meta.Files[i].Bytes {
 		base += v.about.Suffix
 	}
-	return path.Join(v.at.Dir, dir, base)
+	return path.Join(v.At.Dir, dir, base)
 }
 
 // offerNames puts new files and their partial neighbours under that name. Otherwise the client would create an empty file there,
@@ -118,32 +118,32 @@ func (v *view) offerNames(added []int) error {
 		return nil
 	}
 	files := slices.Clone(added)
-	for _, piece := range v.edges() {
-		v.inPiece(piece, func(i int, _, _ int64) {
-			if !v.files[i].selected && v.about.PutsAside {
-				files = append(files, i)
+	for _, e := range v.edges() {
+		for _, p := range e.Parts {
+			if !v.Files[p.File].Selected && v.about.PutsAside {
+				files = append(files, p.File)
 			}
-		})
+		}
 	}
 	slices.Sort(files)
 	for _, i := range slices.Compact(files) {
-		from, to := v.diskPath(i), v.unselectedName(i)
-		if !v.usable(i) || from == to || v.linked(from, to) {
+		from, to := v.DiskPath(v.Files[i]), v.unselectedName(i)
+		if !v.Files[i].Usable() || from == to || v.linked(from, to) {
 			continue
 		}
-		parent, err := v.root.Lstat(path.Dir(from))
+		parent, err := v.Root.Lstat(path.Dir(from))
 		if err != nil {
 			return err
 		}
-		if _, err := v.root.MkdirAll(path.Dir(to), parent.Mode.Perm()); err != nil {
+		if _, err := v.Root.MkdirAll(path.Dir(to), parent.Mode.Perm()); err != nil {
 			return err
 		}
-		if !v.files[i].selected || v.root.Link(from, v.root, to) != nil {
-			if err := v.root.RenameNoReplace(from, v.root, to); err != nil {
+		if !v.Files[i].Selected || v.Root.Link(from, v.Root, to) != nil {
+			if err := v.Root.RenameNoReplace(from, v.Root, to); err != nil {
 				return err
 			}
 		}
-		if _, err := v.root.SyncDir(path.Dir(to)); err != nil {
+		if _, err := v.Root.SyncDir(path.Dir(to)); err != nil {
 			return err
 		}
 	}
@@ -151,8 +151,8 @@ func (v *view) offerNames(added []int) error {
 }
 
 func (v *view) linked(a, b string) bool {
-	x, errX := v.root.Lstat(a)
-	y, errY := v.root.Lstat(b)
+	x, errX := v.Root.Lstat(a)
+	y, errY := v.Root.Lstat(b)
 	return errX == nil && errY == nil && (x.SameFile(y) || x.Linked(y))
 }
 
@@ -160,10 +160,10 @@ func (v *view) linked(a, b string) bool {
 func (v *view) dropOfferedNames(reselected reselection) error {
 	listed := v.listed()
 	for k := range reselected {
-		own := v.files[listed[k]].name
-		for _, alias := range v.aliases(&file{name: own}) {
-			if name := path.Join(v.at.Dir, alias); alias != own && v.linked(name, path.Join(v.at.Dir, own)) {
-				if err := v.root.Unlink(name); err != nil && !beneath.IsNotFound(err) {
+		own := v.Files[listed[k]].Name
+		for _, alias := range v.aliases(own, false) {
+			if name := path.Join(v.At.Dir, alias); alias != own && v.linked(name, path.Join(v.At.Dir, own)) {
+				if err := v.Root.Unlink(name); err != nil && !beneath.IsNotFound(err) {
 					return err
 				}
 			}

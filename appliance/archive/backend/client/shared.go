@@ -39,13 +39,13 @@ func (b *Backend) sharedWith(ctx context.Context, v *view, thorough bool, counts
 		return nil, err
 	}
 	own := map[string]beneath.Stat{}
-	for i := range v.files {
-		if st := v.files[i].regular(); st.Nlink > 0 && counts(i) {
-			own[v.diskPath(i)] = st
+	for i := range v.Files {
+		if st := v.Files[i].RegularStat(); st.Nlink > 0 && counts(i) {
+			own[v.DiskPath(v.Files[i])] = st
 		}
 	}
-	r := b.newReach(marksOf(v.root, own), looks)
-	dir, tops, lookalikes := path.Join(v.root.Dir(), v.at.Dir), v.tops(), 0
+	r := b.newReach(marksOf(v.Root, own), looks)
+	dir, tops, lookalikes := path.Join(v.Root.Dir(), v.At.Dir), v.Tops(), 0
 	for _, t := range all {
 		if err := ctx.Err(); err != nil {
 			return nil, err
@@ -137,10 +137,9 @@ func (b *Backend) sparesOthers(ctx context.Context, v *view, a Add) error {
 	if !v.about.PutsAside && (!v.about.Renames || a.Reading == Blind) {
 		return nil
 	}
-	exposed := make([]bool, len(v.files))
-	for i := range v.files {
-		f := &v.files[i]
-		exposed[i] = !f.selected && f.alias == "" && f.regular().Size > 0
+	exposed := make([]bool, len(v.Files))
+	for i, f := range v.Files {
+		exposed[i] = !f.Selected && f.Alias == "" && f.RegularStat().Size > 0
 	}
 	others := func() ([]string, error) {
 		if !slices.Contains(exposed, true) {
@@ -151,7 +150,7 @@ func (b *Backend) sparesOthers(ctx context.Context, v *view, a Add) error {
 	ids, err := others()
 	if len(ids) > 0 && !v.about.PutsAside { // a check leaves alone what it finds complete
 		var r *verify.Result
-		if r, err = verify.Run(ctx, verify.Content{Torrent: v.m, Selected: v.usable}, v, b.o.Verify); err != nil {
+		if r, err = verify.Run(ctx, verify.Content{Torrent: v.Meta, Selected: func(i int) bool { return v.Files[i].Usable() }}, v, b.o.Verify); err != nil {
 			return err
 		}
 		for i := range exposed {
@@ -163,5 +162,5 @@ func (b *Backend) sparesOthers(ctx context.Context, v *view, a Add) error {
 		return err
 	}
 	return backend.Fail("PATH_CONFLICT", "%s would rename or put aside files that %q has not selected, and that its %s uses; choose another directory",
-		v.about.Name, shown(v.m.Name), ids[0]).With("resource_id", ids[0])
+		v.about.Name, shown(v.Meta.Name), ids[0]).With("resource_id", ids[0])
 }

@@ -82,15 +82,15 @@ func (b *Backend) record(ctx context.Context, v *view, job string) error {
 	if err != nil {
 		return err
 	}
-	e := entry{RootID: v.at.RootID, Dir: v.at.Dir, Names: map[int]string{}, Settings: t.Settings, Managed: t.Managed,
+	e := entry{RootID: v.At.RootID, Dir: v.At.Dir, Names: map[int]string{}, Settings: t.Settings, Managed: t.Managed,
 		Running: t.Activity == Running || b.heldStill(v.id), Forced: t.Forced, Tuning: map[string]Tuning{v.about.Kind: tuning}}
 	e.Limits = e.Limits.Numbers() // the tuning has the rest
-	for i, f := range v.m.Files {
-		if f.Kind != torrent.Padding && !v.files[i].selected {
+	for i, f := range v.Meta.Files {
+		if f.Kind != torrent.Padding && !v.Files[i].Selected {
 			e.Unselected = append(e.Unselected, i)
 		}
-		if v.files[i].name != f.Path {
-			e.Names[i] = v.files[i].name
+		if v.Files[i].Name != f.Path {
+			e.Names[i] = v.Files[i].Name
 		}
 	}
 	data, err := json.Marshal(e)
@@ -98,19 +98,19 @@ func (b *Backend) record(ctx context.Context, v *view, job string) error {
 		return err
 	}
 	record, metainfo, parts := trashNames(v.id, job)
-	if err := disk.MakeDir(v.root, disk.TrashDir+"/"+job); err != nil {
+	if err := disk.MakeDir(v.Root, disk.TrashDir+"/"+job); err != nil {
 		return err
 	}
 	if err := v.savePartfile(ctx, parts); err != nil {
 		return err
 	}
-	if err := unlinkAll(v.root, record, metainfo); err != nil {
+	if err := unlinkAll(v.Root, record, metainfo); err != nil {
 		return err
 	}
-	if err := disk.PlaceFile(v.root, metainfo, v.raw, 0o600); err != nil {
+	if err := disk.PlaceFile(v.Root, metainfo, v.raw, 0o600); err != nil {
 		return err
 	}
-	return disk.PlaceFile(v.root, record, data, 0o600)
+	return disk.PlaceFile(v.Root, record, data, 0o600)
 }
 
 func unlinkAll(root *beneath.Root, names ...string) error {

@@ -10,8 +10,7 @@ import (
 
 // keepsChanging sets a file aside although its ctime is long ago by the fake clock.
 func (d *dirs) keepsChanging(path string) {
-	now := d.clock.Now()
-	d.unrest.folder(archive.FolderID("main", "t")).aside[path] = lastWrite{seenAt: now}
+	d.memory(archive.FolderID("main", "t")).aside[path] = lastWrite{at: d.clock.Now()}
 }
 
 func TestADatabaseThatKeepsChangingIsLeftOutWhole(t *testing.T) {

@@ -12,12 +12,11 @@ import (
 
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/content"
 	"signalbox/appliance/archive/backend/disk"
-	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/archive/files/torrent"
-	"signalbox/appliance/archive/files/verify"
 )
 
 // AddStopped implements backend.Backend. The torrent goes into .archive-control/torrents of the content root, with a
@@ -156,62 +155,7 @@ func (b *Backend) addTree(ctx context.Context, root Root, a backend.Addition) (s
 		}
 		return "", err
 	}
-	b.takeBackProven(id, root.Dir, a.Location.Dir, a.Proven)
 	return id, b.learnProven(ctx, id, a.Proven)
-}
-
-// learnProven takes over what VERIFY read, for files that are still as they were. Losing some of it costs only time.
-func (b *Backend) learnProven(ctx context.Context, id string, r *verify.Result) error {
-	if r == nil {
-		return nil
-	}
-	s, err := b.current(ctx, id, false)
-	if err != nil {
-		return err
-	}
-	if s.m == nil {
-		return b.learnDigests(ctx, s, r)
-	}
-	if len(r.Files) != len(s.files) {
-		return nil
-	}
-	var part []int
-	for i := range s.files {
-		got := &r.Files[i]
-		if !s.needed(i) {
-			continue
-		}
-		same := got.State != verify.NotAsked && got.State != verify.Changed && hashcache.KeyOf(got.Stat) == hashcache.KeyOf(s.files[i].stat)
-		if same {
-			part = append(part, i)
-		} else if !s.m.Aligned {
-			return nil // what shares its pieces was not proven in full
-		}
-	}
-	return b.learn(ctx, s, part, r, false)
-}
-
-// learnDigests takes over digests of files without a torrent. Whoever verified may have had another list of files: they
-// are told apart by their keys.
-func (b *Backend) learnDigests(ctx context.Context, s *snapshot, r *verify.Result) error {
-	if _, err := b.recall(ctx, s); err != nil { // so that learn sees which digests it corrects
-		return err
-	}
-	proven := make(map[hashcache.Key]*verify.FileResult, len(r.Files))
-	for i := range r.Files {
-		if f := &r.Files[i]; f.Digested && f.State == verify.Complete {
-			proven[hashcache.KeyOf(f.Stat)] = f
-		}
-	}
-	sub := &verify.Result{}
-	var part []int
-	for i := range s.files {
-		if f := proven[hashcache.KeyOf(s.files[i].stat)]; f != nil && s.needed(i) {
-			part = append(part, i)
-			sub.Files = append(sub.Files, *f)
-		}
-	}
-	return b.learn(ctx, s, part, sub, false)
 }
 
 // Activate implements backend.Backend: the torrent file goes into the library directory by the atomic procedure, if
@@ -233,12 +177,12 @@ func (b *Backend) Activate(ctx context.Context, id string) (archivepb.BackendSta
 	if s.stamp() != proven.stamp() {
 		return none, backend.Fail("STALE_FINGERPRINT", "the content of %q changed before it was activated", shown(s.res.name))
 	}
-	s.files = proven.files
-	if s.m == nil {
+	s.Files = proven.Files
+	if s.Meta == nil {
 		return archivepb.BackendState_BACKEND_STATE_NOT_MANAGED, nil
 	}
-	if i := s.incomplete(); i >= 0 {
-		return none, backend.Fail("RESOURCE_INCOMPLETE", "the file %s is not complete", shown(s.files[i].path)).With("path", shown(s.files[i].path))
+	if f := s.Incomplete(); f != nil {
+		return none, backend.Fail("RESOURCE_INCOMPLETE", "the file %s is not complete", shown(f.Path)).With("path", shown(f.Path))
 	}
 	if s.res.torrent.active {
 		return s.res.state(true), nil
@@ -248,26 +192,26 @@ func (b *Backend) Activate(ctx context.Context, id string) (archivepb.BackendSta
 		return none, backend.Fail("NOT_FOUND", "there is no torrent file for %q", shown(s.res.name))
 	}
 	if b.o.Library != nil && !s.res.torrent.inLibrary() {
-		for i := range s.files {
-			if f := s.files[i]; f.kind == archivepb.FileKind_FILE_KIND_REGULAR && !f.selected {
-				return none, backend.Fail("UNSAFE_STATE", "the file %s is not selected, and a client that watches the library would download it", shown(f.path)).
-					With("path", shown(f.path))
+		for _, f := range s.Files {
+			if f.Kind == content.Regular && !f.Selected {
+				return none, backend.Fail("UNSAFE_STATE", "the file %s is not selected, and a client that watches the library would download it", shown(f.Path)).
+					With("path", shown(f.Path))
 			}
 		}
 		if err := handOverTorrent(b.o.Library, hashOf(id), raw, fs.FileMode(b.o.LibraryMode)); err != nil {
 			return none, err
 		}
 	}
-	if err := disk.MakeDir(s.root, torrentsDir); err != nil {
+	if err := disk.MakeDir(s.Root, torrentsDir); err != nil {
 		return none, err
 	}
 	// A client takes away what it finds in the library, and the content would be a torrent no more.
 	if !slices.ContainsFunc(s.res.torrent.files, func(f *torrentFile) bool { return f.from != fromLibrary }) {
-		if err := disk.PlaceFile(s.root, torrentsDir+"/"+hashOf(id)+".torrent", raw, 0o600); err != nil {
+		if err := disk.PlaceFile(s.Root, torrentsDir+"/"+hashOf(id)+".torrent", raw, 0o600); err != nil {
 			return none, err
 		}
 	}
-	if err := disk.PlaceFile(s.root, torrentsDir+"/"+hashOf(id)+".active", nil, 0o600); err != nil {
+	if err := disk.PlaceFile(s.Root, torrentsDir+"/"+hashOf(id)+".active", nil, 0o600); err != nil {
 		return none, err
 	}
 	r, err := b.find(ctx, id, true)

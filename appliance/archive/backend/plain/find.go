@@ -5,7 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/content"
 	"signalbox/appliance/archive/backend/disk"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/torrent"
@@ -21,10 +23,7 @@ func (b *Backend) FindResources(ctx context.Context, w backend.Wanted) (*backend
 	if err != nil {
 		return nil, err
 	}
-	b.mu.Lock()
-	memo, corrections := b.memo, b.corrections
-	b.mu.Unlock()
-	out, fresh := &backend.Listing{}, map[string]summary{}
+	out := &backend.Listing{Former: map[string]*archivepb.ResourceSummary{}}
 	for _, r := range ix.order {
 		if !r.isWanted(w) {
 			continue
@@ -39,19 +38,16 @@ func (b *Backend) FindResources(ctx context.Context, w backend.Wanted) (*backend
 		if err == nil && s.mayHaveMembers(ix) {
 			return b.ListResources(ctx)
 		}
-		sum, err := b.summarize(ctx, r, s, err, memo[r.id])
-		if err != nil {
+		if _, err := b.list(ctx, out, r, s, err); err != nil {
 			return nil, err
 		}
-		fresh[r.id], out.Resources = sum, append(out.Resources, sum.message)
 	}
-	out.Former = b.remember(fresh, corrections, false)
 	return out, nil
 }
 
 // mayHaveMembers reports a torrent whose files others may share, which only a listing of all can name.
 func (s *snapshot) mayHaveMembers(ix *index) bool {
-	return s.m != nil && (slices.ContainsFunc(s.files, func(f *diskFile) bool { return f.there && f.stat.Nlink > 1 }) ||
+	return s.Meta != nil && (slices.ContainsFunc(s.Files, func(f *content.File) bool { return f.There && f.Stat.Nlink > 1 }) ||
 		slices.ContainsFunc(ix.order, s.res.overlapsOther))
 }
 
@@ -70,5 +66,5 @@ func (r *resource) isWanted(w backend.Wanted) bool {
 // or a directory that only holds other resources.
 func (r *resource) isNoContent(s *snapshot, err error) bool {
 	needsFiles := r.top() == "lost+found" || r.holdsOthers()
-	return r.torrent == nil && (beneath.IsNotFound(err) || err == nil && needsFiles && len(s.files) == 0)
+	return r.torrent == nil && (beneath.IsNotFound(err) || err == nil && needsFiles && len(s.Files) == 0)
 }

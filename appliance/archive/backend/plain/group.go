@@ -6,6 +6,7 @@ import (
 
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/content"
 	"signalbox/appliance/archive/files/torrent"
 )
 
@@ -45,22 +46,21 @@ func (b *Backend) Related(ctx context.Context, ids []string, linked []backend.Fi
 
 // held is nil if a selected file is missing.
 func (s *snapshot) held() (files []backend.HeldFile) {
-	for i := range s.files {
-		f := s.files[i]
-		whole := f.there && f.stat.Size == f.logical
-		if f.selected && f.kind == archivepb.FileKind_FILE_KIND_REGULAR && f.logical > 0 && !whole {
+	for _, f := range s.Files {
+		whole := f.There && f.Stat.Size == f.Logical
+		if f.Selected && f.Kind == content.Regular && f.Logical > 0 && !whole {
 			return nil
 		}
-		files = append(files, backend.HeldFile{Name: join(s.res.dir, f.path), Stat: f.stat, Complete: whole && f.selected})
+		files = append(files, backend.HeldFile{Name: join(s.res.dir, f.Path), Stat: f.Stat, Complete: whole && f.Selected})
 	}
 	return files
 }
 
 // fileKeys describes the selected, non-empty files of a torrent. s may be nil.
 func (s *snapshot) fileKeys() (keys []backend.FileKey) {
-	for i := 0; s != nil && s.m != nil && i < len(s.files); i++ {
-		if f := s.files[i]; f.there && f.selected && f.stat.Mode.IsRegular() && f.stat.Size > 0 {
-			keys = append(keys, backend.KeyOf(f.stat))
+	for i := 0; s != nil && s.Meta != nil && i < len(s.Files); i++ {
+		if f := s.Files[i]; f.There && f.Selected && f.Stat.Mode.IsRegular() && f.Stat.Size > 0 {
+			keys = append(keys, backend.KeyOf(f.Stat))
 		}
 	}
 	return keys

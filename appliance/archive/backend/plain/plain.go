@@ -33,7 +33,6 @@ package plain
 import (
 	"context"
 	"io/fs"
-	"path"
 	"sync"
 	"time"
 
@@ -70,30 +69,25 @@ type Options struct {
 	// SearchDepth is how deep below a root the directory may lie that holds a torrent's content; 0: 3. Negative: only
 	// the root itself.
 	SearchDepth int
-	// Verify limits reading: BytesPerSecond, Readers and BufferBytes are used.
+	// Verify limits reading: only BytesPerSecond is used.
 	Verify verify.Options
 
 	// For tests.
-	proc   string // "": /proc
 	proven func() // called by Activate between the proof and the effect
 }
 
 // Backend implements backend.Backend. It is safe for concurrent use.
 type Backend struct {
 	o        Options
-	torrents *torrentCache
+	torrents torrentCache
 	change   sync.Mutex   // held while files of the backend's own are written or moved
 	hashing  disk.KeyLock // by resource: content is hashed by one call at a time
-	unrest   unrest
 	pins     pins
-	failures failures
 
-	mu      sync.Mutex
-	index   *index             // of the last scan; nil: none yet
-	memo    map[string]summary // by resource
-	refused []error
-
-	corrections int // counts the calls of forgetDigests
+	mu       sync.Mutex
+	index    *index             // of the last scan; nil: none yet
+	memories map[string]*memory // by resource
+	refused  []error
 }
 
 const (
@@ -129,15 +123,11 @@ func New(o Options) (*Backend, error) {
 	if o.LibraryMode == 0 {
 		o.LibraryMode = 0o600
 	}
-	if o.proc == "" {
-		o.proc = "/proc"
-	}
 	if o.proven == nil {
 		o.proven = func() {}
 	}
-	o.Verify = verify.Options{BytesPerSecond: o.Verify.BytesPerSecond, Readers: o.Verify.Readers,
-		BufferBytes: o.Verify.BufferBytes, Clock: o.Clock}
-	return &Backend{o: o, torrents: newTorrentCache(), memo: map[string]summary{}, failures: failures{of: map[string]failure{}}}, nil
+	o.Verify = verify.Options{BytesPerSecond: o.Verify.BytesPerSecond, Clock: o.Clock}
+	return &Backend{o: o, memories: map[string]*memory{}, torrents: torrentCache{byKey: map[hashcache.Key]*torrent.Metainfo{}}}, nil
 }
 
 // Describe implements backend.Backend. It fails with UNAVAILABLE when a root is not what it was when it was opened; the description
@@ -174,23 +164,6 @@ func (b *Backend) Refused() []error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return append([]error(nil), b.refused...)
-}
-
-// MapPath implements backend.Backend: backend paths are absolute paths as the roots are configured.
-func (b *Backend) MapPath(backendPath string) (backend.Location, error) {
-	return disk.Locate(b.o.Roots, backendPath, backendPath)
-}
-
-// UnmapPath implements backend.Backend.
-func (b *Backend) UnmapPath(l backend.Location) (string, error) {
-	r, err := b.root(l.RootID)
-	if err != nil {
-		return "", err
-	}
-	if err := pathrule.CheckDir(l.Dir); err != nil {
-		return "", err
-	}
-	return path.Join(path.Clean(r.Dir.Dir()), l.Dir), nil
 }
 
 func (b *Backend) root(id string) (Root, error) { return disk.FindRoot(b.o.Roots, id) }

@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/content"
 	"signalbox/appliance/kit/loop"
 )
 
@@ -28,18 +29,18 @@ func (b *Backend) Quiesce(ctx context.Context, id string) error {
 		return err
 	}
 	if p, differs := difference(first, second); differs {
-		return backend.Fail("UNSAFE_STATE", "the file %s is being changed; %s", shown(p), letItRest).With("path", shown(p))
+		return backend.Fail("UNSAFE_STATE", "the file %s is being changed; %s", shown(p), content.LetItRest).With("path", shown(p))
 	}
 	if !b.o.CheckOpenFiles {
 		return nil
 	}
 	files := map[inode]string{}
-	for i := range second.files {
-		if f := second.files[i]; f.there && f.stat.Mode.IsRegular() {
-			files[inode{f.stat.Dev, f.stat.KernelIno()}] = f.path
+	for _, f := range second.Files {
+		if f.There && f.Stat.Mode.IsRegular() {
+			files[inode{f.Stat.Dev, f.Stat.KernelIno()}] = f.Path
 		}
 	}
-	p, pid, err := openForWriting(ctx, b.o.proc, files)
+	p, pid, err := openForWriting(ctx, files)
 	if err != nil {
 		return err
 	}
@@ -54,16 +55,16 @@ func difference(a, b *snapshot) (string, bool) {
 	if a.res.root != b.res.root || a.res.dir != b.res.dir {
 		return a.res.name, true
 	}
-	for i := range max(len(a.files), len(b.files)) {
+	for i := range max(len(a.Files), len(b.Files)) {
 		switch {
-		case i >= len(a.files):
-			return b.files[i].path, true
-		case i >= len(b.files):
-			return a.files[i].path, true
+		case i >= len(a.Files):
+			return b.Files[i].Path, true
+		case i >= len(b.Files):
+			return a.Files[i].Path, true
 		}
-		x, y := a.files[i], b.files[i]
-		if x.path != y.path || x.there != y.there || x.extra().target != y.extra().target || !x.stat.Unchanged(y.stat) {
-			return min(x.path, y.path), true
+		x, y := a.Files[i], b.Files[i]
+		if x.Path != y.Path || x.There != y.There || x.Extra().Target != y.Extra().Target || !x.Stat.Unchanged(y.Stat) {
+			return min(x.Path, y.Path), true
 		}
 	}
 	return "", false
@@ -71,7 +72,8 @@ func difference(a, b *snapshot) (string, bool) {
 
 // openForWriting looks for a process with one of the files open for writing. Processes that end meanwhile, or that may
 // not be inspected, are passed over.
-func openForWriting(ctx context.Context, proc string, files map[inode]string) (string, int, error) {
+func openForWriting(ctx context.Context, files map[inode]string) (string, int, error) {
+	const proc = "/proc"
 	entries, err := os.ReadDir(proc)
 	if err != nil {
 		return "", 0, backend.Fail("UNSUPPORTED", "open files cannot be checked: there is no process list")

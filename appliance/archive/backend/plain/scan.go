@@ -3,9 +3,9 @@ package plain
 import (
 	"context"
 	"crypto/sha256"
-	"encoding/binary"
 	"io/fs"
 	"maps"
+	"slices"
 	"sort"
 	"strconv"
 	"strings"
@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/content"
 	"signalbox/appliance/archive/backend/disk"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/pathrule"
@@ -94,7 +95,8 @@ func (b *Backend) scan(ctx context.Context, look func(*resource, *snapshot, erro
 		}
 		return look(r, s, err)
 	}
-	for _, t := range sorted(f.torrents) {
+	for _, id := range slices.Sorted(maps.Keys(f.torrents)) {
+		t := f.torrents[id]
 		r, s, err := b.locate(ctx, t, places[t.name])
 		if err != nil {
 			return nil, err
@@ -149,15 +151,6 @@ func (b *Backend) scan(ctx context.Context, look func(*resource, *snapshot, erro
 	defer b.mu.Unlock()
 	b.index, b.refused = ix, f.refused
 	return ix, nil
-}
-
-func sorted(torrents map[string]*torrentRef) []*torrentRef {
-	out := make([]*torrentRef, 0, len(torrents))
-	for _, t := range torrents {
-		out = append(out, t)
-	}
-	sort.Slice(out, func(i, j int) bool { return out[i].id < out[j].id })
-	return out
 }
 
 // maxPlaces bounds the places that are judged for one torrent name.
@@ -245,15 +238,14 @@ const (
 
 func (s *snapshot) fit() fit {
 	right, wrong := 0, 0
-	for i := range s.files {
-		f := s.files[i]
-		if f.kind != archivepb.FileKind_FILE_KIND_REGULAR {
+	for _, f := range s.Files {
+		if f.Kind != content.Regular {
 			continue
 		}
 		switch {
-		case f.there && f.stat.Size > f.logical:
+		case f.There && f.Stat.Size > f.Logical:
 			return noFit
-		case f.there && f.stat.Size == f.logical:
+		case f.There && f.Stat.Size == f.Logical:
 			right++
 		default:
 			wrong++
@@ -319,25 +311,16 @@ func (b *Backend) ambiguous(t *torrentRef, ties []place) error {
 
 // ListResources implements backend.Backend.
 func (b *Backend) ListResources(ctx context.Context) (*backend.Listing, error) {
-	out := &backend.Listing{}
-	b.mu.Lock()
-	memo, corrections := b.memo, b.corrections
-	b.mu.Unlock()
-	fresh := map[string]summary{}
+	out, fresh := &backend.Listing{Former: map[string]*archivepb.ResourceSummary{}}, map[string]*summary{}
 	owners, files := backend.Owners{}, map[string][]backend.FileKey{}
 	ix, err := b.scan(ctx, func(r *resource, s *snapshot, err error) error {
 		if r.isNoContent(s, err) {
 			return nil
 		}
-
-		sum, err := b.summarize(ctx, r, s, err, memo[r.id])
-		if err != nil {
-			return err
-		}
-		fresh[r.id], files[r.id] = sum, s.fileKeys()
+		fresh[r.id], err = b.list(ctx, out, r, s, err)
+		files[r.id] = s.fileKeys()
 		owners.Add(r.id, files[r.id])
-		out.Resources = append(out.Resources, sum.message)
-		return nil
+		return err
 	})
 	if err != nil {
 		return nil, err
@@ -345,23 +328,22 @@ func (b *Backend) ListResources(ctx context.Context) (*backend.Listing, error) {
 	sort.Slice(out.Resources, func(i, j int) bool {
 		return out.Resources[i].GetResource().GetResourceId() < out.Resources[j].GetResource().GetResourceId()
 	})
-	for id, sum := range fresh {
-		sum.message.GroupMembers = owners.Members(files[id], id)
-	}
-	out.Former = b.remember(fresh, corrections, true)
 	h := sha256.New()
-	var n [8]byte
 	for _, m := range out.Resources {
-		sum := fresh[m.GetResource().GetResourceId()]
-		for _, part := range []string{m.GetResource().GetResourceId(), sum.revision, m.GetContentRevision(), m.GetBackendState().String(), m.GetCategory(), strings.Join(m.GetLabels(), "\x00"), m.GetProblem(), sum.shape, backend.StateToken(m),
+		id := m.GetResource().GetResourceId()
+		if len(files[id]) > 0 {
+			m.GroupMembers = owners.Members(files[id], id)
+		}
+		sum := fresh[id]
+		for _, part := range []string{id, sum.revision, m.GetContentRevision(), m.GetBackendState().String(), m.GetCategory(),
+			strings.Join(m.GetLabels(), "\x00"), m.GetProblem(), sum.shape, backend.StateToken(m),
 			sum.former.GetContentRevision(), strconv.FormatBool(m.GetHoldsTorrents())} {
-			binary.BigEndian.PutUint64(n[:], uint64(len(part)))
-			h.Write(n[:])
-			h.Write([]byte(part))
+			h.Write(append(content.AppendNumbers(nil, uint64(len(part))), part...))
 		}
 	}
-	b.failures.keepOnly(ix)
-	b.unrest.keepOnly(ix, b.o.Clock.Now())
+	b.mu.Lock()
+	maps.DeleteFunc(b.memories, func(id string, _ *memory) bool { return ix.resources[id] == nil })
+	b.mu.Unlock()
 	b.pins.expire(b.o.Clock.Now())
 	out.Token = hexSum(h)
 	return out, nil

@@ -15,7 +15,7 @@ func (b *Backend) Select(ctx context.Context, id string, files archive.IndexSet)
 	b.change.Lock()
 	defer b.change.Unlock()
 	s, err := b.current(ctx, id, true)
-	if err != nil || s.m == nil || s.res.torrent.sidecar() == nil {
+	if err != nil || s.Meta == nil || s.res.torrent.sidecar() == nil {
 		return err
 	}
 	raw, ok := rawTorrent(s.res)
@@ -24,21 +24,21 @@ func (b *Backend) Select(ctx context.Context, id string, files archive.IndexSet)
 	}
 	var selected []uint32
 	side, at := *s.res.torrent.sidecar(), b.location(s.res)
-	for i := range s.m.Files {
+	for i := range s.Meta.Files {
 		if side.selects(i) || files.Contains(uint32(i)) {
 			selected = append(selected, uint32(i))
 		}
 	}
-	side.RootID, side.RelativeDir, side.Selected = at.RootID, at.Dir, rangesOf(archive.Indices(selected...).Message(), s.m)
+	side.RootID, side.RelativeDir, side.Selected = at.RootID, at.Dir, rangesOf(archive.Indices(selected...).Message(), s.Meta)
 	data, err := json.Marshal(side)
 	if err != nil {
 		return err
 	}
 	name := torrentsDir + "/" + hashOf(id) + ".torrent"
-	if err := replaceSidecar(s.root, torrentsDir+"/"+disk.TempPrefix+hashOf(id), name+".json", data); err != nil {
+	if err := replaceSidecar(s.Root, torrentsDir+"/"+disk.TempPrefix+hashOf(id), name+".json", data); err != nil {
 		return err
 	}
-	if err := disk.PlaceFile(s.root, name, raw, 0o600); err != nil {
+	if err := disk.PlaceFile(s.Root, name, raw, 0o600); err != nil {
 		return err
 	}
 	_, err = b.find(ctx, id, true)

@@ -13,7 +13,7 @@ type inode struct{ dev, ino uint64 }
 // sharedWith lists the other resources that have their files at the place of this one's (archive 2.10, 9 row 40). One that has hard
 // links to them elsewhere loses nothing with these names.
 func (b *Backend) sharedWith(ctx context.Context, s *snapshot) ([]string, error) {
-	if s.root == nil {
+	if s.Root == nil {
 		return nil, nil
 	}
 	b.mu.Lock()
@@ -23,9 +23,9 @@ func (b *Backend) sharedWith(ctx context.Context, s *snapshot) ([]string, error)
 		return nil, nil
 	}
 	inodes := map[inode]bool{}
-	for i := range s.files {
-		if f := s.files[i]; f.there && f.stat.Mode.IsRegular() {
-			inodes[inode{f.stat.Dev, f.stat.Ino}] = true
+	for _, f := range s.Files {
+		if f.There && f.Stat.Mode.IsRegular() {
+			inodes[inode{f.Stat.Dev, f.Stat.Ino}] = true
 		}
 	}
 	var out []string
@@ -41,8 +41,8 @@ func (b *Backend) sharedWith(ctx context.Context, s *snapshot) ([]string, error)
 			out = append(out, r.id) // it cannot be told, and the place is the same
 			continue
 		}
-		for i := range other.files {
-			if f := other.files[i]; f.there && inodes[inode{f.stat.Dev, f.stat.Ino}] {
+		for _, f := range other.Files {
+			if f.There && inodes[inode{f.Stat.Dev, f.Stat.Ino}] {
 				out = append(out, r.id)
 				break
 			}

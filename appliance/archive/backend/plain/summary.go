@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"hash"
-	"maps"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -41,8 +40,30 @@ func (s *summary) fail(err error) {
 
 func hexSum(h hash.Hash) string { return hex.EncodeToString(h.Sum(nil)) }
 
+// list adds a resource to a listing, and keeps its summary for the next one.
+func (b *Backend) list(ctx context.Context, out *backend.Listing, r *resource, s *snapshot, trouble error) (*summary, error) {
+	m := b.memory(r.id)
+	m.mu.Lock()
+	last := m.summary
+	m.mu.Unlock()
+	sum, err := b.summarize(ctx, r, s, trouble, last)
+	if err != nil {
+		return nil, err
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if was := m.summary; !sum.known && was.former != nil && was.written == sum.written {
+		sum.former, out.Former[r.id] = was.former, was.former
+	}
+	if m.summary == last {
+		m.summary = sum
+	}
+	out.Resources = append(out.Resources, sum.message)
+	return sum, nil
+}
+
 // summarize describes a resource for a listing. It reads no content; trouble with one resource does not spoil the list.
-func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, trouble error, last summary) (summary, error) {
+func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, trouble error, last *summary) (*summary, error) {
 	m := &archivepb.ResourceSummary{
 		Resource: &archivepb.ResourceRef{ResourceId: r.id, Identity: &archivepb.ResourceIdentity{DisplayName: torrent.DisplayName(shown(r.name))}},
 	}
@@ -50,7 +71,7 @@ func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, troub
 		m.ContentRootId, m.RelativeDir = b.o.Roots[r.root].ID, r.dir
 	}
 	m.HoldsTorrents = r.holdsOthers()
-	sum := summary{message: m}
+	sum := &summary{message: m}
 	if r.torrent != nil {
 		if mi, err := b.metainfo(r.torrent); err == nil {
 			m.Resource.Identity, m.Trackers, m.Privacy = mi.Identity(), mi.Trackers, backend.Privacy(&mi.Private)
@@ -82,8 +103,8 @@ func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, troub
 		if err != nil {
 			return sum, err
 		}
-		sum.known, sum.complete, sum.totals = len(missing) == 0, s.incomplete() < 0, s.totals()
-		sum.identity, sum.revision = id, b.revision(s, id)
+		sum.known, sum.complete, sum.totals = len(missing) == 0, s.Incomplete() == nil, s.Totals()
+		sum.identity, sum.revision = id, s.Revision(id)
 	}
 	m.Resource.Identity = sum.identity
 	t := sum.totals
@@ -91,13 +112,13 @@ func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, troub
 	m.FileCount = uint32(t.FileCount)
 	m.BackendState = r.state(sum.complete)
 	if m.PartialSelection = t.Selected < t.Logical; m.PartialSelection {
-		m.Selection = s.selection()
+		m.Selection = s.Selection()
 	}
 	var newest backend.NewestMtime
 	var largest backend.LargestFiles
-	for i := range s.files {
-		newest.Add(s.files[i].stat)
-		largest.Add(s.files[i].stat)
+	for i := range s.Files {
+		newest.Add(s.Files[i].Stat)
+		largest.Add(s.Files[i].Stat)
 	}
 	m.Footprint = backend.NewFootprint(m.ContentRootId, r.top(), t.Selected, largest)
 	m.NewestMtime = newest.Message()
@@ -109,107 +130,13 @@ func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, troub
 	sum.shape = s.shape()
 	if sum.known {
 		m.ContentRevision = sum.revision
-		if s.m == nil {
+		if s.Meta == nil {
 			sum.former = m
 		}
 		return sum, nil
 	}
-	sum.fail(b.failures.ended(s))
+	sum.fail(b.memory(r.id).failed(s))
 	return sum, nil
-}
-
-// forgetDigests is for a folder with a file that has other bytes in the same state, as after it was replaced on exFAT by one of the
-// same size and mtime. The hash cache must have the new digest by then.
-func (b *Backend) forgetDigests(id string) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.corrections++
-	b.memo = maps.Clone(b.memo) // a listing under way may be reading it
-	if sum, listed := b.memo[id]; listed {
-		sum.known, sum.former = false, nil
-		b.memo[id] = sum
-	}
-}
-
-// remember keeps the summaries for the next listing, and returns backend.Listing.Former. corrections is that count when this
-// listing began: after a later one, its summaries may have the old digests, and must not be used again.
-func (b *Backend) remember(fresh map[string]summary, corrections int, all bool) map[string]*archivepb.ResourceSummary {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	former := map[string]*archivepb.ResourceSummary{}
-	for id, sum := range fresh {
-		if last := b.memo[id]; !sum.known && last.former != nil && last.written == sum.written {
-			sum.former = last.former
-			former[id] = sum.former
-			fresh[id] = sum
-		}
-		if corrections != b.corrections {
-			sum.stamp = [sha256.Size]byte{}
-			fresh[id] = sum
-		}
-	}
-	if !all { // a listing under way may be reading the old map
-		for id, sum := range b.memo {
-			if _, listed := fresh[id]; !listed {
-				fresh[id] = sum
-			}
-		}
-	}
-	b.memo = fresh
-	return former
-}
-
-// identity returns the torrent's identity, or the tree's if it is known.
-func (s *snapshot) identity() (*archivepb.ResourceIdentity, error) {
-	if s.m != nil {
-		return s.m.Identity(), nil
-	}
-	fp, err := s.fingerprint()
-	return &archivepb.ResourceIdentity{TreeFingerprint: fp, DisplayName: torrent.DisplayName(s.res.name)}, err
-}
-
-// totals adds up the tree. logical, selected and completed_selected leave padding out, which has its own sum; file_count
-// counts every entry.
-func (s *snapshot) totals() *archivepb.ContentTotals {
-	t := &archivepb.ContentTotals{FileCount: uint64(len(s.files))}
-	for i := range s.files {
-		f := s.files[i]
-		if f.kind == archivepb.FileKind_FILE_KIND_PADDING {
-			t.Padding += uint64(f.logical)
-			continue
-		}
-		t.Logical += uint64(f.logical)
-		if f.selected {
-			t.Selected += uint64(f.logical)
-			t.CompletedSelected += uint64(f.completed)
-		}
-		if f.there && f.stat.Mode.IsRegular() {
-			t.Allocated += uint64(f.stat.Allocated)
-		}
-	}
-	return t
-}
-
-func (s *snapshot) selection() *archivepb.IndexSet {
-	var selection backend.Selection
-	for i := range s.files {
-		if f := s.files[i]; f.kind != archivepb.FileKind_FILE_KIND_PADDING {
-			selection.Add(f.logical, f.selected)
-		}
-	}
-	return selection.Message()
-}
-
-// incomplete returns the first selected file that is not known to be complete, -1 if there is none. Links do not count:
-// a policy may leave them out.
-func (s *snapshot) incomplete() int {
-	for i := range s.files {
-		f := s.files[i]
-		if f.kind == archivepb.FileKind_FILE_KIND_REGULAR && f.selected && (!f.usable() || !f.known || f.completed < f.logical) {
-			return i
-		}
-	}
-	return -1
 }
 
 // state is the backend state (archive 2.10). A torrent whose file lies in the library, or that was activated
@@ -232,36 +159,4 @@ func (b *Backend) location(r *resource) backend.Location {
 		return backend.Location{}
 	}
 	return backend.Location{RootID: b.o.Roots[r.root].ID, Dir: r.dir}
-}
-
-func (b *Backend) revision(s *snapshot, id *archivepb.ResourceIdentity) string {
-	r := backend.NewRevision(id, b.location(s.res), 0, 0)
-	for i := range s.files {
-		f := s.files[i]
-		r.File(backend.RevisionFile{Index: uint32(i), Path: f.path, Kind: f.kind, Logical: uint64(f.logical),
-			Completed: uint64(f.completed), Selected: f.selected, Present: f.presence(), DiskBytes: f.diskBytes(), MtimeNS: f.mtime()})
-	}
-	return r.Sum()
-}
-
-func (f *diskFile) presence() archivepb.DiskPresence {
-	if f.there {
-		return archivepb.DiskPresence_DISK_PRESENCE_FINAL_NAME
-	}
-	return archivepb.DiskPresence_DISK_PRESENCE_ABSENT
-}
-
-// diskBytes and mtime are those of regular files: a link has neither size nor time that matter.
-func (f *diskFile) diskBytes() uint64 {
-	if !f.there || !f.stat.Mode.IsRegular() {
-		return 0
-	}
-	return uint64(f.stat.Size)
-}
-
-func (f *diskFile) mtime() int64 {
-	if !f.there || !f.stat.Mode.IsRegular() {
-		return 0
-	}
-	return f.stat.MtimeNS
 }

@@ -2,7 +2,6 @@ package plain
 
 import (
 	"bytes"
-	"container/list"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -298,23 +297,17 @@ func (b *Backend) metainfo(t *torrentRef) (*torrent.Metainfo, error) {
 	return nil, last
 }
 
-// torrentCache keeps parsed torrent files up to a budget of memory.
+// torrentCache keeps parsed torrent files up to a budget of memory. It drops them at random: every scan reads all in one order,
+// so it would never meet the most recently used again.
 type torrentCache struct {
 	mu    sync.Mutex
-	byKey map[hashcache.Key]*list.Element
-	order list.List // of *cachedTorrent, the latest in front
-	bytes int
-}
-
-type cachedTorrent struct {
-	key   hashcache.Key
-	m     *torrent.Metainfo
-	bytes int
+	byKey map[hashcache.Key]*torrent.Metainfo
+	bytes int64
 }
 
 const torrentBudget = 64 << 20
 
-func newTorrentCache() *torrentCache { return &torrentCache{byKey: map[hashcache.Key]*list.Element{}} }
+func costOf(k hashcache.Key, m *torrent.Metainfo) int64 { return k.Size + 250*int64(len(m.Files)) }
 
 // load reads and parses a torrent file and describes it.
 func (c *torrentCache) load(f *torrentFile) (*torrent.Metainfo, beneath.Stat, error) {
@@ -323,7 +316,9 @@ func (c *torrentCache) load(f *torrentFile) (*torrent.Metainfo, beneath.Stat, er
 		return nil, stat, err
 	}
 	key := hashcache.KeyOf(stat)
-	if m := c.get(key); m != nil {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if m := c.byKey[key]; m != nil {
 		return m, stat, nil
 	}
 	raw, err := f.dir.ReadFile(f.name, torrent.MaxMetainfoBytes)
@@ -331,38 +326,17 @@ func (c *torrentCache) load(f *torrentFile) (*torrent.Metainfo, beneath.Stat, er
 		return nil, stat, err
 	}
 	m, err := torrent.Parse(raw)
-	if err != nil {
-		return nil, stat, err
+	if err != nil || costOf(key, m) > torrentBudget/4 {
+		return m, stat, err
 	}
-	c.keep(&cachedTorrent{key: key, m: m, bytes: len(raw) + 250*len(m.Files)})
+	c.bytes += costOf(key, m)
+	for k, old := range c.byKey {
+		if c.bytes <= torrentBudget {
+			break
+		}
+		c.bytes -= costOf(k, old)
+		delete(c.byKey, k)
+	}
+	c.byKey[key] = m
 	return m, stat, nil
-}
-
-func (c *torrentCache) get(key hashcache.Key) *torrent.Metainfo {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	e := c.byKey[key]
-	if e == nil {
-		return nil
-	}
-	c.order.MoveToFront(e)
-	return e.Value.(*cachedTorrent).m
-}
-
-func (c *torrentCache) keep(t *cachedTorrent) {
-	if t.bytes > torrentBudget/4 {
-		return
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.byKey[t.key] != nil {
-		return
-	}
-	c.byKey[t.key] = c.order.PushFront(t)
-	c.bytes += t.bytes
-	for c.bytes > torrentBudget {
-		old := c.order.Remove(c.order.Back()).(*cachedTorrent)
-		delete(c.byKey, old.key)
-		c.bytes -= old.bytes
-	}
 }

@@ -17,6 +17,7 @@ import (
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/content"
 	"signalbox/appliance/archive/backend/disk"
 	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/files/beneath"
@@ -273,7 +274,7 @@ func TestProvenContentIsNotReadAgain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	open := opener{&snapshot{res: &resource{}, root: d.o.Roots[0].Dir, files: []*diskFile{{path: "s/a"}, {path: "s/d/b"}, {path: "s/d/c"}}}, func(i int) int { return i }}
+	open := &content.State{Root: d.o.Roots[0].Dir, Files: content.FilesOf(m)}
 	r, err := verify.Run(t.Context(), verify.Content{Torrent: m}, open, verify.Options{Clock: d.clock})
 	if err != nil || r.FirstBad != -1 {
 		t.Fatal(err)
@@ -312,7 +313,7 @@ func TestProvenTreesAreNotReadAgain(t *testing.T) {
 	if err := os.Symlink("a", filepath.Join(d.root, "t/a link")); err != nil {
 		t.Fatal(err)
 	}
-	open := opener{&snapshot{res: &resource{}, root: d.o.Roots[0].Dir, files: []*diskFile{{path: "t/b"}, {path: "t/a"}}}, func(i int) int { return i }}
+	open := &content.State{Root: d.o.Roots[0].Dir, Files: []*content.File{{Path: "t/b"}, {Path: "t/a"}}}
 	r, err := verify.Run(t.Context(), verify.Content{Files: []verify.Entry{{Path: "t/b", Bytes: 2}, {Path: "t/a", Bytes: 2}}}, open, verify.Options{Clock: d.clock})
 	if err != nil || r.FirstBad != -1 {
 		t.Fatal(err)

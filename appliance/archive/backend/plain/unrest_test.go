@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/content"
 	"signalbox/appliance/archive/files/verify"
 )
 
@@ -35,13 +36,13 @@ func TestVerifiedFilesAreNotSetAside(t *testing.T) {
 		d.read(t, "t")
 	}
 
-	delivered := &snapshot{res: &resource{}, root: d.o.Roots[0].Dir}
-	var content verify.Content
+	delivered := &content.State{Root: d.o.Roots[0].Dir}
+	var sent verify.Content
 	for _, name := range names {
-		delivered.files = append(delivered.files, &diskFile{path: name})
-		content.Files = append(content.Files, verify.Entry{Path: name, Bytes: 5})
+		delivered.Files = append(delivered.Files, &content.File{Path: name})
+		sent.Files = append(sent.Files, verify.Entry{Path: name, Bytes: 5})
 	}
-	proven, err := verify.Run(t.Context(), content, opener{delivered, func(i int) int { return i }}, verify.Options{Clock: d.clock})
+	proven, err := verify.Run(t.Context(), sent, delivered, verify.Options{Clock: d.clock})
 	must(t, err)
 	_, err = d.AddStopped(t.Context(), backend.Addition{Name: "t", Location: backend.Location{RootID: "main"}, Proven: proven})
 	must(t, err)

@@ -1,20 +1,24 @@
 package plain
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io/fs"
 	"path"
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"signalbox/appliance/archive"
-	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/content"
 	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/archive/files/verify"
 )
@@ -26,80 +30,82 @@ const maxOthers = 800_000
 type walker struct {
 	*snapshot
 	unreadable map[hashcache.Key]error
-	aside      func(path string, st beneath.Stat) bool // may be nil
-	lstat      func(name string) (beneath.Stat, error) // for the entries of the directory at hand; nil: the root's
+	memory     *memory
+	cache      hashcache.Cache
+	now        time.Time
+	lstat      func(name string) (beneath.Stat, error) // for the entries of the directory at hand
 }
 
 // readTree lists a top-level entry without following links, sorted by path.
 func (b *Backend) readTree(ctx context.Context, s *snapshot) error {
-	w := walker{snapshot: s, unreadable: b.failures.get(s.res.id).files, aside: b.unrest.asideIn(s, b.o.Clock.Now())}
-	if err := w.add(ctx, &diskFile{path: s.res.name}); err != nil {
+	w := walker{snapshot: s, memory: b.memory(s.res.id), cache: b.o.Cache, now: b.o.Clock.Now(), lstat: s.Root.Lstat}
+	w.memory.mu.Lock()
+	w.unreadable = w.memory.unreadable
+	w.memory.mu.Unlock()
+	if err := w.add(ctx, &content.File{Path: s.res.name}); err != nil {
 		return err
 	}
-	if isLink := len(s.files) == 1 && s.files[0].path == s.res.name && s.files[0].stat.Mode&fs.ModeSymlink != 0; isLink != s.res.link {
+	if isLink := len(s.Files) == 1 && s.Files[0].Path == s.res.name && s.Files[0].Stat.Mode&fs.ModeSymlink != 0; isLink != s.res.link {
 		return &beneath.Error{Code: beneath.NotFound, Op: beneath.OpVerify, Path: s.res.top(), Err: fs.ErrNotExist} // another resource has its name
 	}
-	s.files, s.others = byPath(s.files), byPath(s.others)
+	s.Files, s.Others = byPath(s.Files), byPath(s.Others)
 	s.groupLinks()
 	s.leaveOutDatabases()
 	return nil
 }
 
 // byPath sorts. A directory that changes while it is read may give a name twice.
-func byPath(list []*diskFile) []*diskFile {
-	slices.SortFunc(list, func(a, b *diskFile) int { return strings.Compare(a.path, b.path) })
-	return slices.CompactFunc(list, func(a, b *diskFile) bool { return a.path == b.path })
+func byPath(list []*content.File) []*content.File {
+	slices.SortFunc(list, func(a, b *content.File) int { return strings.Compare(a.Path, b.Path) })
+	return slices.CompactFunc(list, func(a, b *content.File) bool { return a.Path == b.Path })
 }
 
-// add enters what stands at f.path, and all below it.
-func (w walker) add(ctx context.Context, f *diskFile) (err error) {
-	name := w.diskName(f)
-	if w.lstat == nil {
-		w.lstat = w.root.Lstat
-	}
-	if f.stat, err = w.lstat(name); err != nil {
+// add enters what stands at f.Path, and all below it.
+func (w walker) add(ctx context.Context, f *content.File) (err error) {
+	name := w.DiskPath(f)
+	if f.Stat, err = w.lstat(name); err != nil {
 		return err
 	}
-	f.there = true
+	f.There = true
 	switch {
-	case f.stat.Mode.IsDir():
+	case f.Stat.Mode.IsDir():
 		return w.addDir(ctx, f)
-	case f.stat.Mode.IsRegular():
-		if err := w.unreadable[hashcache.KeyOf(f.stat)]; err != nil {
-			return w.leave(f, extras{reason: whyUnreadable(f, err)})
+	case f.Stat.Mode.IsRegular():
+		if err := w.unreadable[f.Key()]; err != nil {
+			return w.leave(f, content.Extras{Reason: whyUnreadable(f, err)})
 		}
-		if w.aside != nil && w.aside(f.path, f.stat) {
-			return w.leave(f, keepsChanging)
+		if aside, err := w.isAside(ctx, f); aside {
+			return cmp.Or(err, w.leave(f, keepsChanging))
 		}
-		f.kind, f.logical, f.completed = archivepb.FileKind_FILE_KIND_REGULAR, f.stat.Size, f.stat.Size
-	case f.stat.Mode&fs.ModeSymlink != 0:
-		text, err := w.root.Readlink(name)
+		f.Kind, f.Logical, f.Good = content.Regular, f.Stat.Size, f.Stat.Size
+	case f.Stat.Mode&fs.ModeSymlink != 0:
+		text, err := w.Root.Readlink(name)
 		if err != nil {
 			return err
 		}
 		if pathrule.CheckLinkText(text) != nil {
-			return w.leave(f, extras{reason: "a symbolic link whose text is too long"})
+			return w.leave(f, content.Extras{Reason: "a symbolic link whose text is too long"})
 		}
-		f.kind, f.known = archivepb.FileKind_FILE_KIND_SYMLINK, true
-		f.setExtra(w.resolve(f.path, text))
+		f.Kind = content.Symlink
+		f.SetExtra(w.resolve(f.Path, text))
 	default:
-		return w.leave(f, extras{reason: specialKind(f.stat)})
+		return w.leave(f, content.Extras{Reason: specialKind(f.Stat)})
 	}
-	f.selected = true
+	f.Selected = true
 	return w.addFile(new(*f))
 }
 
-func (w walker) addFile(f *diskFile) error {
-	if len(w.files) == archive.MaxFolderFiles {
+func (w walker) addFile(f *content.File) error {
+	if len(w.Files) == archive.MaxFolderFiles {
 		return w.tooMany(archive.MaxFolderFiles, "files")
 	}
-	w.files = append(w.files, f)
+	w.Files = append(w.Files, f)
 	return nil
 }
 
-func (w walker) addDir(ctx context.Context, dir *diskFile) error {
+func (w walker) addDir(ctx context.Context, dir *content.File) error {
 	var names []string
-	err := w.root.ReadDir(w.res.onDisk(dir.path), func(e beneath.Entry) error {
+	err := w.Root.ReadDir(w.res.onDisk(dir.Path), func(e beneath.Entry) error {
 		if names = append(names, e.Name); len(names) > archive.MaxFolderFiles+maxOthers {
 			return w.tooMany(archive.MaxFolderFiles, "files")
 		}
@@ -109,7 +115,7 @@ func (w walker) addDir(ctx context.Context, dir *diskFile) error {
 		return err
 	}
 	var done func()
-	if w.lstat, done, err = w.root.LstatIn(w.res.onDisk(dir.path)); err != nil {
+	if w.lstat, done, err = w.Root.LstatIn(w.res.onDisk(dir.Path)); err != nil {
 		return err
 	}
 	defer done()
@@ -118,11 +124,11 @@ func (w walker) addDir(ctx context.Context, dir *diskFile) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if err := w.addChild(ctx, dir.path+"/"+name); err != nil {
+		if err := w.addChild(ctx, dir.Path+"/"+name); err != nil {
 			return err
 		}
 	}
-	dir.kind = archivepb.FileKind_FILE_KIND_DIRECTORY
+	dir.Kind = content.Directory
 	return w.addOther(dir)
 }
 
@@ -131,15 +137,15 @@ func (w walker) addChild(ctx context.Context, p string) error {
 		return nil
 	}
 	if pathrule.CheckSpelled(p) != nil { // only a length can be wrong with what a file system gave
-		return w.leave(&diskFile{path: shortened(p)}, extras{reason: "its path or name is too long, and is shortened here"})
+		return w.leave(&content.File{Path: shortened(p)}, content.Extras{Reason: "its path or name is too long, and is shortened here"})
 	}
-	f := diskFile{path: p}
+	f := content.File{Path: p}
 	err := w.add(ctx, &f)
 	switch {
 	case beneath.IsNotFound(err):
 		return nil // gone since its directory was read
 	case verify.IsUnreadable(err), beneath.CodeOf(err) == beneath.PathUnsafe:
-		return w.leave(&f, extras{reason: whyUnreadable(&f, err)})
+		return w.leave(&f, content.Extras{Reason: whyUnreadable(&f, err)})
 	}
 	return err
 }
@@ -152,20 +158,20 @@ func shortened(p string) string {
 }
 
 // leave enters something that cannot be carried.
-func (w walker) leave(f *diskFile, why extras) error {
-	f.kind = archivepb.FileKind_FILE_KIND_UNCARRIED
-	f.setExtra(why)
-	if f.there && f.stat.Mode.IsRegular() {
-		f.logical = f.stat.Size
+func (w walker) leave(f *content.File, why content.Extras) error {
+	f.Kind = content.Uncarried
+	f.SetExtra(why)
+	if f.There && f.Stat.Mode.IsRegular() {
+		f.Logical = f.Stat.Size
 	}
 	return w.addOther(f)
 }
 
-func (w walker) addOther(f *diskFile) error {
-	if len(w.others) == maxOthers {
+func (w walker) addOther(f *content.File) error {
+	if len(w.Others) == maxOthers {
 		return w.tooMany(maxOthers, "directories and special files")
 	}
-	w.others = append(w.others, new(*f))
+	w.Others = append(w.Others, new(*f))
 	return nil
 }
 
@@ -176,14 +182,14 @@ func (w walker) tooMany(most int, what string) error {
 }
 
 // resolve gives a link its target, a path from the save directory, if its text leads below the top of the tree.
-func (w walker) resolve(link, text string) extras {
-	x := extras{text: text}
+func (w walker) resolve(link, text string) content.Extras {
+	x := content.Extras{Text: text}
 	target := path.Join(path.Dir(link), text)
 	switch {
 	case path.IsAbs(text) || !strings.HasPrefix(target+"/", w.res.name+"/"):
-		x.reason = "a symbolic link that leads out of the tree: the link is copied, not what it leads to"
+		x.Reason = "a symbolic link that leads out of the tree: the link is copied, not what it leads to"
 	case target != w.res.name && pathrule.CheckSpelled(target) == nil:
-		x.target = target
+		x.Target = target
 	}
 	return x
 }
@@ -198,21 +204,18 @@ func specialKind(s beneath.Stat) string {
 	return "a device"
 }
 
-// readDirectories enters the directories above those files of a torrent that are there.
-func (s *snapshot) readDirectories() error {
-	seen := map[string]bool{".": true}
-	for i := range s.files {
-		for dir := path.Dir(s.files[i].path); s.files[i].there && !seen[dir]; dir = path.Dir(dir) {
-			seen[dir] = true
-			stat, err := s.root.Lstat(join(s.res.dir, dir))
-			if err != nil && !beneath.IsNotFound(err) {
-				return err
-			}
-			if stat.Mode.IsDir() {
-				s.others = append(s.others, &diskFile{path: dir, kind: archivepb.FileKind_FILE_KIND_DIRECTORY, there: true, stat: stat})
-			}
-		}
+// whyUnreadable is the note of an entry that the file system does not give.
+func whyUnreadable(f *content.File, err error) string {
+	why := folder.NoteUnreadable
+	if f.Stat.Mode.IsDir() {
+		why = folder.NoteUnreadableDirectory
 	}
-	s.others = byPath(s.others)
-	return nil
+	var errno syscall.Errno
+	if errors.As(err, &errno) {
+		why += ": " + errno.Error()
+	}
+	if errno == syscall.EACCES && f.There {
+		why += fmt.Sprintf(" (mode %04o, owner %d:%d)", f.Stat.Mode.Perm(), f.Stat.UID, f.Stat.GID)
+	}
+	return why
 }

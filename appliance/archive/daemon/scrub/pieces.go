@@ -45,12 +45,8 @@ func (p *pass) byPieces(ctx context.Context) error {
 	for i := range p.files {
 		r.byPath[p.files[i].Path] = &p.files[i]
 	}
-	first := 0 // file that may have bytes in the piece
 	for at := p.Place; at.Piece < m.Pieces; {
-		for first < len(m.Files) && m.Files[first].Offset+m.Files[first].Bytes <= int64(at.Piece)*m.PieceBytes {
-			first++
-		}
-		n, err := r.piece(ctx, at.Piece, first)
+		n, err := r.piece(ctx, at.Piece)
 		if err != nil {
 			return err
 		}
@@ -63,16 +59,13 @@ func (p *pass) byPieces(ctx context.Context) error {
 }
 
 // piece checks one piece, and returns how many of its bytes belong to recorded files.
-func (r *pieces) piece(ctx context.Context, no, first int) (recorded int64, err error) {
-	start, v1 := int64(no)*r.m.PieceBytes, r.m.NewV1Pieces(r.states, no)
+func (r *pieces) piece(ctx context.Context, no int) (recorded int64, err error) {
+	v1 := r.m.NewV1Pieces(r.states, no)
 	var members []*file
-	for i := first; i < len(r.m.Files) && r.m.Files[i].Offset < start+r.m.PieceBytes; i++ {
-		t := &r.m.Files[i]
-		from, to := max(start-t.Offset, 0), min(start+r.m.PieceBytes-t.Offset, t.Bytes)
+	for _, part := range r.m.Parts(no) {
+		i, t, from, to := part.File, &r.m.Files[part.File], part.Offset, part.Offset+part.Bytes
 		var into checker = v1
 		switch {
-		case from >= to:
-			continue
 		case t.Kind == torrent.Padding:
 			if r.m.HasV1 {
 				v1.Zeros(to - from)

@@ -357,7 +357,7 @@ func sameTree(job *daemon.Job, root *beneath.Root, tree *backend.Tree, r *verify
 // read runs the verification.
 func (w *Worker) read(ctx context.Context, t *daemon.Task, c verify.Content, open verify.Opener) (*verify.Result, error) {
 	m := counting(t)
-	r, err := verify.Run(ctx, c, open, verify.Options{BytesPerSecond: w.o.ReadRate, Clock: w.o.Clock, Readers: w.o.Readers, StopAtFirstBad: true,
+	r, err := verify.Run(ctx, c, open, verify.Options{BytesPerSecond: w.o.ReadRate, Clock: w.o.Clock, StopAtFirstBad: true,
 		Progress: func(p verify.Progress) { m.at(p.Bytes, p.TotalBytes, p.Files, p.TotalFiles) }})
 	if err != nil {
 		return nil, err

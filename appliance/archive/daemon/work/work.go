@@ -52,8 +52,6 @@ type Options struct {
 	Write *copyfile.Bucket
 	// ReadRate is Read's rate in bytes per second for verification, which has a limit of its own; 0: no limit.
 	ReadRate int64
-	// Readers is how many places of one content VERIFY reads at once; 0: one.
-	Readers int
 	// FileMode and DirMode are the permission bits of published files and directories; an executable file gets the
 	// matching execute bits beside. Zero: each keeps its own, or gets 0644 or 0755 in a job that does not tell it.
 	FileMode, DirMode fs.FileMode

@@ -21,16 +21,21 @@ func (m *Metainfo) Edges(requested func(index int) bool) []Edge {
 	}
 	var edges []Edge
 	for _, g := range Coverage(m.Spans(requested), nil) {
-		e, start := Edge{Piece: int(g.Piece)}, int64(g.Piece)*m.PieceBytes
-		end := start + m.PieceBytes
-		i := sort.Search(len(m.Files), func(i int) bool { return m.Files[i].Offset+m.Files[i].Bytes > start })
-		for ; i < len(m.Files) && m.Files[i].Offset < end; i++ {
-			f := &m.Files[i]
-			if from, to := max(start, f.Offset), min(end, f.Offset+f.Bytes); to > from {
-				e.Parts = append(e.Parts, Part{File: i, Offset: from - f.Offset, Bytes: to - from})
-			}
-		}
-		edges = append(edges, e)
+		edges = append(edges, Edge{Piece: int(g.Piece), Parts: m.Parts(int(g.Piece))})
 	}
 	return edges
+}
+
+// Parts lists what lies in a piece, in order.
+func (m *Metainfo) Parts(piece int) (parts []Part) {
+	start := int64(piece) * m.PieceBytes
+	end := start + m.PieceBytes
+	i := sort.Search(len(m.Files), func(i int) bool { return m.Files[i].Offset+m.Files[i].Bytes > start })
+	for ; i < len(m.Files) && m.Files[i].Offset < end; i++ {
+		f := &m.Files[i]
+		if from, to := max(start, f.Offset), min(end, f.Offset+f.Bytes); to > from {
+			parts = append(parts, Part{File: i, Offset: from - f.Offset, Bytes: to - from})
+		}
+	}
+	return parts
 }

@@ -1,7 +1,5 @@
 package verify
 
-import "signalbox/appliance/archive/files/beneath"
-
 // readAlready reports whether another name of the open file is read in this run, and then lets that reading stand for both.
 // The file system says which names are one file, not the caller: a name that should be a hard link and is none is read.
 // The pieces of a torrent need the bytes of every name.
@@ -11,11 +9,6 @@ func (r *run) readAlready(i int) bool {
 		return false
 	}
 	stat.Allocated = 0 // changes when the kernel writes back
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.inodes == nil {
-		r.inodes, r.sameAs = map[beneath.Stat]int{}, map[int]int{}
-	}
 	first, seen := r.inodes[stat]
 	if seen {
 		r.sameAs[i] = first

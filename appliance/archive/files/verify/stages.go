@@ -1,21 +1,16 @@
 package verify
 
 import (
-	"context"
 	"crypto/sha256"
-	"sync"
-	"time"
 
 	"signalbox/appliance/archive/files/torrent"
-	"signalbox/appliance/kit/clock"
-	"signalbox/appliance/kit/loop"
 )
 
-// stages makes the hashes of a segment, each with a queue as long as there are buffers.
-func (r *run) stages(s segment) []stage {
+// newStages makes the hashes, each with a queue as long as there are buffers.
+func (r *run) newStages() []stage {
 	out := []stage{{take: r.digests()}}
 	if r.v1 != nil {
-		out = append(out, stage{take: r.v1Pieces(s)})
+		out = append(out, stage{take: r.v1Pieces()})
 	}
 	if r.v2 != nil {
 		out = append(out, stage{take: r.v2Pieces()})
@@ -43,7 +38,7 @@ func (r *run) digests() func(part) {
 		sum.Sum(f.SHA256[:0])
 		f.Digested = true
 		if !r.wanted(p.file) {
-			r.found(p.file)
+			r.foundBad.Store(true)
 		}
 	}
 }
@@ -57,10 +52,10 @@ func (r *run) wanted(i int) bool {
 	return !known || want == r.result.Files[i].SHA256
 }
 
-func (r *run) v1Pieces(s segment) func(part) {
+func (r *run) v1Pieces() func(part) {
 	t := r.content.Torrent
 	last := len(t.Files) - 1
-	c := t.NewV1Pieces(r.v1, t.Span(s.from).First)
+	c := t.NewV1Pieces(r.v1, 0)
 	return func(p part) {
 		bad := c.Bad()
 		switch {
@@ -75,7 +70,7 @@ func (r *run) v1Pieces(s segment) func(part) {
 			c.Close()
 		}
 		if c.Bad() > bad {
-			r.found(p.file)
+			r.foundBad.Store(true)
 		}
 	}
 }
@@ -100,7 +95,7 @@ func (r *run) v2Pieces() func(part) {
 			c.Close()
 		}
 		if c.Bad() > bad {
-			r.found(p.file)
+			r.foundBad.Store(true)
 		}
 	}
 }
@@ -198,32 +193,4 @@ func (r *run) blamed(i int) int {
 		}
 	}
 	return i
-}
-
-// pacer spreads reads so that they do not pass a rate. All readers share one.
-type pacer struct {
-	clock clock.Clock
-	rate  int64
-
-	mu   sync.Mutex
-	free time.Time // when the bytes read so far are paid for
-}
-
-// wait blocks until n more bytes are within the rate.
-func (p *pacer) wait(ctx context.Context, n int64) error {
-	if p.rate <= 0 {
-		return nil
-	}
-	p.mu.Lock()
-	now := p.clock.Now()
-	if p.free.Before(now) {
-		p.free = now
-	}
-	p.free = p.free.Add(time.Duration(float64(n) / float64(p.rate) * float64(time.Second)))
-	delay := p.free.Sub(now)
-	p.mu.Unlock()
-	if !loop.Sleep(ctx, p.clock, delay) {
-		return context.Cause(ctx)
-	}
-	return nil
 }

@@ -28,7 +28,7 @@ type File interface {
 	Close() error
 }
 
-// Opener opens the files of the content by their index. It is called from one goroutine a reader. A file that is not
+// Opener opens the files of the content by their index. It is called from one goroutine. A file that is not
 // there is an error for which errors.Is(err, fs.ErrNotExist) or beneath.IsNotFound holds: that is a finding, every other
 // error ends the run.
 type Opener interface {
@@ -53,16 +53,13 @@ type Content struct {
 	Want func(index int) (digest [sha256.Size]byte, known bool)
 }
 
-// Options change how the work is done. The zero value reads at full speed with one reader.
+// Options change how the work is done. The zero value reads at full speed.
 type Options struct {
 	// BytesPerSecond limits reading; 0: no limit.
 	BytesPerSecond int64
 	// Clock is the time of the limit; nil: the system's.
 	Clock clock.Clock
-	// Readers is how many places of the content are read at once, at most 16; 0: one. More than one helps where many
-	// disks or a network lie below, and never splits a file, or files that share a piece.
-	Readers int
-	// BufferBytes is the most that one read takes; 0: 256 KiB. A reader has up to Buffers of them.
+	// BufferBytes is the most that one read takes; 0: 256 KiB. A run has up to Buffers of them.
 	BufferBytes int
 	// StopAtFirstBad ends the run at the first bad file instead of looking at all of them. Every file before it has been
 	// checked when it is found.
@@ -70,18 +67,14 @@ type Options struct {
 	// PassUnreadable makes a file that cannot be read a finding instead of the end of the run. It holds only for content
 	// without a torrent.
 	PassUnreadable bool
-	// Progress is told how far the work is, after every read and every file. Calls do not overlap; the readers wait
-	// for it.
+	// Progress is told how far the work is, after every read and every file. The reading waits for it.
 	Progress func(Progress)
 }
 
-// Buffers is the largest number of buffers of one reader.
+// Buffers is the largest number of buffers of one run.
 const Buffers = 8
 
-const (
-	defaultBuffer = 256 << 10
-	maxReaders    = 16
-)
+const defaultBuffer = 256 << 10
 
 // Progress is how much of the content that was asked for has been passed: read, or found missing.
 type Progress struct {

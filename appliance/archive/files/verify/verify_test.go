@@ -133,12 +133,10 @@ func run(t testing.TB, c verify.Content, m *memory, o verify.Options) *verify.Re
 
 // settings are the ways to run that must all find the same.
 var settings = map[string]verify.Options{
-	"one reader":     {},
-	"four readers":   {Readers: 4},
-	"tiny buffers":   {BufferBytes: 777},
-	"stop":           {StopAtFirstBad: true},
-	"stop, readers":  {StopAtFirstBad: true, Readers: 4, BufferBytes: 4096},
-	"sixteen, whole": {Readers: 16},
+	"plain":               {},
+	"tiny buffers":        {BufferBytes: 777},
+	"stop":                {StopAtFirstBad: true},
+	"stop, small buffers": {StopAtFirstBad: true, BufferBytes: 4096},
 }
 
 func TestGoodContent(t *testing.T) {
@@ -348,8 +346,8 @@ func TestWithoutATorrent(t *testing.T) {
 	t.Parallel()
 	mem := &memory{data: map[int][]byte{0: []byte("abc"), 1: {}, 2: torrenttest.Bytes(1, 5<<20)}}
 	c := verify.Content{Files: []verify.Entry{{Path: "t/a", Bytes: 3}, {Path: "t/b"}, {Path: "t/c", Bytes: 5 << 20}, {Path: "t/l", Symlink: true}}}
-	for _, readers := range []int{1, 3} {
-		r := run(t, c, mem, verify.Options{Readers: readers})
+	for _, buffer := range []int{0, 4096} {
+		r := run(t, c, mem, verify.Options{BufferBytes: buffer})
 		for i := range 3 {
 			if f := r.Files[i]; f.State != verify.Complete || f.SHA256 != sha256.Sum256(mem.data[i]) || f.GoodBytes != int64(len(mem.data[i])) {
 				t.Errorf("file %d: %+v", i, f)
@@ -363,7 +361,7 @@ func TestWithoutATorrent(t *testing.T) {
 
 func TestNothingToRead(t *testing.T) {
 	t.Parallel()
-	r := run(t, verify.Content{}, &memory{}, verify.Options{Readers: 2})
+	r := run(t, verify.Content{}, &memory{}, verify.Options{})
 	if r.FirstBad != -1 || len(r.Files) != 0 {
 		t.Errorf("%+v", r)
 	}
@@ -383,14 +381,14 @@ func TestReadErrorsNameTheFileAndEndTheRun(t *testing.T) {
 		"read": {func(m *memory, i int) { m.readErr = map[int]error{i: syscall.EIO}; m.short = true }, "READ_ERROR"},
 		"open": {func(m *memory, i int) { m.openErr = map[int]error{i: syscall.EIO} }, "READ_ERROR"},
 	} {
-		for _, readers := range []int{1, 4} {
+		for _, buffer := range []int{0, 4096} {
 			m, mem := load(t, kinds["v1"], list)
 			at := 11
 			for m.Files[at].Bytes < 1000 {
 				at++
 			}
 			c.set(mem, at)
-			r, err := verify.Run(t.Context(), verify.Content{Torrent: m}, mem, verify.Options{Readers: readers})
+			r, err := verify.Run(t.Context(), verify.Content{Torrent: m}, mem, verify.Options{BufferBytes: buffer})
 			if d := fault.Details(err); r != nil || d["error_code"] != c.code || d["path"] != m.Files[at].Path || !errors.Is(err, syscall.EIO) {
 				t.Errorf("%s: %v, %v", name, err, d)
 			}
@@ -470,7 +468,7 @@ func TestManySmallFiles(t *testing.T) {
 		files[i] = verify.Entry{Path: fmt.Sprint("d/", i), Bytes: 1}
 		mem.data[i] = []byte{byte(i)}
 	}
-	r := run(t, verify.Content{Files: files}, mem, verify.Options{Readers: 2})
+	r := run(t, verify.Content{Files: files}, mem, verify.Options{})
 	if r.FirstBad != -1 || r.FilesChecked != len(files) {
 		t.Fatalf("%d files", r.FilesChecked)
 	}
