@@ -148,8 +148,6 @@ type TreeOptions struct {
 	BytesPerSecond int64
 	// Progress is told how far the hashing is, if there is any.
 	Progress func(verify.Progress)
-	// Pin has the tree of a folder kept for a while, see Folders.
-	Pin bool
 }
 
 // Tree is a content tree whose entries are made on demand, so that 200,000 files do not stand in memory as messages.

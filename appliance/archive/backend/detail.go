@@ -4,7 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sort"
+	"maps"
+	"slices"
 
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/archivepb"
@@ -90,11 +91,7 @@ func Detail(err error) *archivepb.ErrorDetail {
 }
 
 func addDetails(to, from map[string]string) {
-	keys := make([]string, 0, len(from))
-	for k := range from {
-		keys = append(keys, k)
-	}
-	sort.Strings(keys)
+	keys := slices.Sorted(maps.Keys(from))
 	for _, k := range keys[:min(len(keys), 32)] {
 		to[k] = archive.Clip(from[k], 1024)
 	}

@@ -2,8 +2,6 @@ package backend
 
 // Folders is a Backend that has content without torrents, which may change while jobs use it.
 type Folders interface {
-	// Pinned returns a tree that ContentTree has given with TreeOptions.Pin, as it was then; nil if it is no longer kept.
-	Pinned(resourceID string, version Version) *Tree
 	// SetAsideMapped leaves a file that is written without a new mtime out of its folder. It is hashed again once no program has it open.
 	SetAsideMapped(resourceID, path string)
 	// TakeBack makes all files that were set aside part of their folder again.

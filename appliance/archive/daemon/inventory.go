@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
@@ -90,6 +91,11 @@ func refuse(code pb.ErrorCode, format string, args ...any) error {
 // the query or the backend goes into an error chunk.
 func (s *session) answerInventory(command string, q *pb.InventoryQuery) error {
 	t := &stream{s: s, query: q, command: command, snapshot: uuid.NewString()}
+	for id, p := range s.paged.Range {
+		if p.(pagedTree).until < s.d.o.Clock.Elapsed() {
+			s.paged.Delete(id)
+		}
+	}
 	err := t.answer(s.ctx)
 	if err == nil || s.ctx.Err() != nil {
 		return nil
@@ -335,7 +341,7 @@ func (t *stream) tree(ctx context.Context, at place) (listing, error) {
 	if _, ok := d.o.Inventory.(backend.Folders); ok {
 		most = archive.MaxFolderFiles
 	}
-	tree, err := d.treeAt(ctx, q, at)
+	tree, err := t.s.treeAt(ctx, q, at)
 	if err != nil {
 		return listing{}, err
 	}
@@ -369,16 +375,30 @@ func (t *stream) tree(ctx context.Context, at place) (listing, error) {
 	}}, nil
 }
 
+// pagedFor is how long a folder's tree waits for the query of its next page.
+const pagedFor = 10 * time.Minute
+
+type pagedTree struct {
+	*backend.Tree
+	until time.Duration // by Clock.Elapsed
+}
+
 // treeAt cuts all pages of a folder from one look at it, so that it may change meanwhile.
-func (d *Daemon) treeAt(ctx context.Context, q *pb.InventoryQuery, at place) (*backend.Tree, error) {
+func (s *session) treeAt(ctx context.Context, q *pb.InventoryQuery, at place) (tree *backend.Tree, err error) {
 	id := q.GetResourceIds()[0]
-	if folders, ok := d.o.Inventory.(backend.Folders); ok && at.revision != 0 {
-		tree := folders.Pinned(id, backend.Version{Content: q.GetExpectedContentRevision(), Shape: at.shape})
-		if tree != nil {
-			return tree, nil
+	kept, _ := s.paged.Load(id)
+	if p, ok := kept.(pagedTree); ok && at.revision != 0 && p.Version() == (backend.Version{Content: q.GetExpectedContentRevision(), Shape: at.shape}) {
+		tree = p.Tree
+		if at.offset+int(q.GetPageSize()) >= tree.Len() {
+			s.paged.Delete(id)
 		}
+	} else if tree, err = s.d.hashedTree(ctx, id, backend.TreeOptions{}); err != nil {
+		return nil, err
 	}
-	return d.hashedTree(ctx, id, backend.TreeOptions{Pin: true})
+	if tree.IsFolder() && at.offset+int(q.GetPageSize()) < tree.Len() {
+		s.paged.Store(id, pagedTree{tree, s.d.o.Clock.Elapsed() + pagedFor})
+	}
+	return tree, nil
 }
 
 // hashedTree fails with BUSY for content that must be read first, and starts that reading, so that a later query succeeds.

@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/appliancetest/needs"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/wire/valid"
@@ -250,6 +251,32 @@ func TestASharingQueryHasTouchedContentHashed(t *testing.T) {
 			t.Fatalf("while it is not hashed: %v", e)
 		}
 		await(t, "the hashing", r.content.hashed)
+	})
+}
+
+func TestAllPagesOfAFolderAreOfOneLook(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		r := newRig(t)
+		folder := tree("films", &files{n: 3, name: func(i int) string { return fmt.Sprintf("f%d", i) }})
+		folder.State = func(int) hashcache.Key { return hashcache.Key{} }
+		r.content.trees = map[string]*backend.Tree{"films": folder}
+		r.start()
+		w := r.accept()
+		page := func(token string) *pb.InventoryChunk {
+			return lastOf(w.answer(query(treeScope, func(q *pb.InventoryQuery) {
+				q.ResourceIds, q.PageSize, q.PageToken, q.ExpectedContentRevision = []string{"films"}, 2, token, folder.Header.ContentRevision
+			})))
+		}
+		next := page("").GetNextPageToken()
+		r.content.mu.Lock()
+		r.content.trees = nil
+		r.content.mu.Unlock()
+		if k := page(next); k.GetError() != nil || k.GetEntriesTotal() != 1 {
+			t.Errorf("the last page: %v", k)
+		}
+		if k := page(next); k.GetError().GetCode() != pb.ErrorCode_ERROR_CODE_NOT_FOUND {
+			t.Errorf("the tree is kept after its last page: %v", k)
+		}
 	})
 }
 

@@ -37,6 +37,7 @@ type session struct {
 	queries  int             // inventory answers at work
 
 	calls sync.Map // the open ones about backups, by ID: their context.CancelFunc
+	paged sync.Map // the folders of which control has yet to fetch pages, by resource ID: a pagedTree
 
 	beating        sync.Mutex // keeps heartbeats in sequence
 	reportedUsable bool       // the last one named no problem of the torrent client

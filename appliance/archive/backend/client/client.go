@@ -28,6 +28,7 @@ import (
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/content"
 	"signalbox/appliance/archive/backend/disk"
 	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/files/torrent"
@@ -56,6 +57,7 @@ type Options struct {
 // Backend implements backend.Backend. It is safe for concurrent use.
 type Backend struct {
 	o        Options
+	prover   content.Prover
 	changing disk.KeyLock // by resource
 	reading  disk.KeyLock // by resource
 	probing  disk.KeyLock // by the client's directory
@@ -92,7 +94,8 @@ func New(o Options) (*Backend, error) {
 		o.Clock = clock.System()
 	}
 	o.Verify = verify.Options{BytesPerSecond: o.Verify.BytesPerSecond, Clock: o.Clock}
-	return &Backend{o: o, proven: map[string]bool{}, stopped: map[string]bool{}, edges: map[string]edgeProof{}}, nil
+	return &Backend{o: o, prover: content.Prover{Cache: o.Cache, Options: o.Verify},
+		proven: map[string]bool{}, stopped: map[string]bool{}, edges: map[string]edgeProof{}}, nil
 }
 
 // Describe implements backend.Backend.

@@ -25,7 +25,7 @@ func (b *Backend) Doubt(ctx context.Context, list []*archivepb.ResourceSummary, 
 		return err
 	}
 	for i, m := range list {
-		t, known := b.memory.torrent(m.Resource.ResourceId)
+		t, known := b.memory.torrents.get(m.Resource.ResourceId)
 		if !known || m.ContentRevision != "" || m.ContentRootId == "" || m.SelectedBytes == 0 || m.CompletedSelectedBytes < m.SelectedBytes {
 			continue // its files are watched, or it claims nothing
 		}

@@ -108,7 +108,7 @@ func (b *Backend) byID(ctx context.Context, ids []string) ([]Torrent, error) {
 		if !ok {
 			continue
 		}
-		if known, ok := b.memory.torrent(id); ok {
+		if known, ok := b.memory.torrents.get(id); ok {
 			hash = known.Handle
 		}
 		handles, missing[id] = append(handles, hash[:40]), true

@@ -144,7 +144,7 @@ func (b *Backend) fileKeys(ctx context.Context, t *Torrent) (keys []backend.File
 func (b *Backend) nameMembers(ctx context.Context, list []*archivepb.ResourceSummary) error {
 	torrents := make([]Torrent, len(list)) // one that is no longer known stays zero, and has no files
 	for i, m := range list {
-		torrents[i], _ = b.memory.torrent(m.Resource.ResourceId)
+		torrents[i], _ = b.memory.torrents.get(m.Resource.ResourceId)
 	}
 	return b.withIndex(ctx, torrents, func(x *fileIndex) {
 		for i, m := range list {

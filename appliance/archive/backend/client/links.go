@@ -21,7 +21,8 @@ func (r *reach) leadsFromTorrent(a *About, t *Torrent, recall bool) bool {
 	if !t.Complete {
 		return r.leadsFrom(t.Top) || r.leadsFrom(t.Top+a.Suffix)
 	}
-	if s := r.b.memory.linkSearch(t.Handle); recall && s != nil && s.top == t.Top && s.added.Equal(t.Added) && !slices.ContainsFunc(s.met, r.marks.LeadsTo) {
+	s, searched := r.b.memory.searches.get(t.Handle)
+	if recall && searched && s.top == t.Top && s.added.Equal(t.Added) && !slices.ContainsFunc(s.met, r.marks.LeadsTo) {
 		return false
 	}
 	r.met = nil
@@ -29,22 +30,7 @@ func (r *reach) leadsFromTorrent(a *About, t *Torrent, recall bool) bool {
 		return true
 	}
 	if r.looks != 0 && len(r.met) > 0 { // it was not cut short, and the files are there
-		r.b.memory.keepLinkSearch(t.Handle, &linkSearch{top: t.Top, added: t.Added, met: r.met})
+		r.b.memory.searches.put(t.Handle, &linkSearch{top: t.Top, added: t.Added, met: r.met})
 	}
 	return false
-}
-
-func (m *memory) linkSearch(handle string) *linkSearch {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.searches[handle]
-}
-
-func (m *memory) keepLinkSearch(handle string, s *linkSearch) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.searches == nil {
-		m.searches = map[string]*linkSearch{}
-	}
-	m.searches[handle] = s
 }

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -14,14 +13,34 @@ import (
 
 // memory keeps between listings what would cost a call or a look at the disk for every torrent.
 type memory struct {
-	mu       sync.Mutex
-	torrents map[string]Torrent     // by resource, as last listed
-	searches map[string]*linkSearch // by handle, since the last listing of all
-	shapes   map[string]shape       // by handle
-	walks    map[string]*walk       // by handle
-	watches  []*watch               // the latest last
+	torrents table[Torrent]     // by resource, as last listed
+	searches table[*linkSearch] // by handle, since the last listing of all
+	shapes   table[shape]       // by handle
+	walks    table[*walk]       // by handle
+
+	mu      sync.Mutex
+	watches []*watch // the latest last
 	// disturbances counts the times that watched files were found changed.
 	disturbances uint64
+}
+
+// table is a map that is safe for concurrent use.
+type table[V any] struct{ rows sync.Map }
+
+func (t *table[V]) get(key string) (v V, found bool) {
+	row, _ := t.rows.Load(key)
+	v, found = row.(V)
+	return v, found
+}
+
+func (t *table[V]) put(key string, v V) { t.rows.Store(key, v) }
+
+func (t *table[V]) keepOnly(keys map[string]bool) {
+	for key := range t.rows.Range {
+		if !keys[key.(string)] {
+			t.rows.Delete(key)
+		}
+	}
 }
 
 // shape is what only the list of its files tells about a torrent. It is kept until the client's sums change, or
@@ -61,70 +80,38 @@ const (
 	watchedFor = time.Hour
 )
 
-func (m *memory) torrent(id string) (Torrent, bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	t, ok := m.torrents[id]
-	return t, ok
-}
-
 func (m *memory) met(list ...Torrent) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.torrents == nil {
-		m.torrents = map[string]Torrent{}
-	}
 	for _, t := range list {
-		m.torrents[t.id()] = t
+		m.torrents.put(t.id(), t)
 	}
 }
 
 // keep takes a listing, and forgets the torrents that are gone.
 func (m *memory) keep(list []Torrent, now time.Time) {
+	there := make(map[string]bool, 2*len(list))
+	for _, t := range list {
+		there[t.id()], there[t.Handle] = true, true
+	}
+	m.met(list...)
+	m.torrents.keepOnly(there)
+	m.shapes.keepOnly(there)
+	m.walks.keepOnly(there)
+	m.searches.keepOnly(nil)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.torrents, m.searches = make(map[string]Torrent, len(list)), nil
-	there := make(map[string]bool, len(list))
-	for _, t := range list {
-		m.torrents[t.id()], there[t.Handle] = t, true
-	}
-	maps.DeleteFunc(m.shapes, func(handle string, _ shape) bool { return !there[handle] })
-	maps.DeleteFunc(m.walks, func(handle string, _ *walk) bool { return !there[handle] })
 	m.watches = slices.DeleteFunc(m.watches, func(w *watch) bool {
 		return !there[w.t.Handle] || w.complete && w.t.Complete && now.Sub(w.at) >= watchedFor
 	})
 }
 
-func (m *memory) walk(handle string) *walk {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.walks[handle]
-}
-
-func (m *memory) keepWalk(handle string, w *walk) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.walks == nil {
-		m.walks = map[string]*walk{}
-	}
-	m.walks[handle] = w
-}
-
 func (m *memory) shape(t Torrent) (shape, bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	s, ok := m.shapes[t.Handle]
+	s, ok := m.shapes.get(t.Handle)
 	return s, ok && s.bytes == t.Bytes && s.wantedBytes == t.WantedBytes
 }
 
 func (m *memory) keepShape(t Torrent, s shape) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.shapes == nil {
-		m.shapes = map[string]shape{}
-	}
 	s.bytes, s.wantedBytes = t.Bytes, t.WantedBytes
-	m.shapes[t.Handle] = s
+	m.shapes.put(t.Handle, s)
 }
 
 func shapeOf(v *view, sum *archivepb.ContentTotals) shape {
@@ -144,7 +131,7 @@ func (m *memory) looked(v *view, revision string, now time.Time) {
 	m.keepShape(v.t, shapeOf(v, sum))
 	complete := v.Incomplete() == nil
 	if !complete { // an older walk would say otherwise when the watch has ended
-		m.keepWalk(v.t.Handle, nil)
+		m.walks.put(v.t.Handle, nil)
 	}
 	if v.t.Activity == Running && !v.t.Complete {
 		return // its files change all the time
@@ -190,22 +177,20 @@ func (m *memory) undisturbed(list []Torrent) (holding map[string]*watch, disturb
 	watches := slices.DeleteFunc(slices.Clone(m.watches), func(w *watch) bool { return !listed[w.t.Handle] })
 	m.mu.Unlock()
 	holding = map[string]*watch{}
-	ended := map[*watch]bool{}
+	var ended []*watch
 	for _, w := range watches {
-		if ended[w] = w.disturbed(); !ended[w] {
+		if w.disturbed() {
+			ended = append(ended, w)
+			m.walks.put(w.t.Handle, nil) // its directories need not show that
+		} else {
 			holding[w.t.Handle] = w
 		}
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if len(holding) < len(watches) {
+	if len(ended) > 0 {
 		m.disturbances++
-		m.watches = slices.DeleteFunc(m.watches, func(w *watch) bool { return ended[w] })
-	}
-	for w, disturbed := range ended {
-		if disturbed { // its directories need not show that
-			delete(m.walks, w.t.Handle)
-		}
+		m.watches = slices.DeleteFunc(m.watches, func(w *watch) bool { return slices.Contains(ended, w) })
 	}
 	return holding, m.disturbances
 }

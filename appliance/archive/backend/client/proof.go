@@ -5,18 +5,13 @@ import (
 	"slices"
 
 	"signalbox/appliance/archive/backend"
-	"signalbox/appliance/archive/backend/content"
 	"signalbox/appliance/archive/files/torrent"
 	"signalbox/appliance/archive/files/verify"
 )
 
-func (b *Backend) prover() content.Prover {
-	return content.Prover{Cache: b.o.Cache, Options: b.o.Verify}
-}
-
 // known completes a view without reading more than its edges, and returns the files that are not proven.
 func (b *Backend) known(ctx context.Context, v *view, o backend.TreeOptions) (unread []int, err error) {
-	if unread, err = b.prover().Recall(ctx, &v.State); err != nil {
+	if unread, err = b.prover.Recall(ctx, &v.State); err != nil {
 		return nil, err
 	}
 	if o.RereadEdges {
@@ -35,7 +30,7 @@ func (b *Backend) prove(ctx context.Context, v *view) error {
 	defer unlock()
 	unread, err := b.known(ctx, v, backend.TreeOptions{})
 	if err == nil && len(unread) > 0 {
-		_, err = b.prover().Read(ctx, &v.State, unread)
+		_, err = b.prover.Read(ctx, &v.State, unread)
 	}
 	return err
 }
@@ -53,7 +48,7 @@ func (b *Backend) learnProven(ctx context.Context, v *view, r *verify.Result) er
 			found[i].GoodBytes = v.Meta.GoodBytes(i, inner)
 		}
 	}
-	return b.prover().Learn(ctx, &v.State, found)
+	return b.prover.Learn(ctx, &v.State, found)
 }
 
 // Check implements backend.Backend by reading here. The client is not asked: its check renames or moves what it finds damaged.
@@ -67,7 +62,7 @@ func (b *Backend) Check(ctx context.Context, id string, progress func(verify.Pro
 	if err != nil {
 		return nil, err
 	}
-	p := b.prover()
+	p := b.prover
 	p.Options.Progress = progress
 	r, err := p.Read(ctx, &v.State, v.ToRead())
 	if err != nil {

@@ -28,7 +28,7 @@ func (b *Backend) refreshSelections(ctx context.Context, list []*archivepb.Resou
 }
 
 func (b *Backend) refreshSelection(ctx context.Context, m *archivepb.ResourceSummary) (*archivepb.ResourceSummary, error) {
-	t, _ := b.memory.torrent(m.Resource.ResourceId)
+	t, _ := b.memory.torrents.get(m.Resource.ResourceId)
 	s, known := b.memory.shape(t)
 	if !known || s.listDigest == 0 {
 		return m, nil

@@ -123,7 +123,7 @@ func (b *Backend) Unquiesce(ctx context.Context, id string, earlier archivepb.Ba
 		if err != nil {
 			return err
 		}
-		if _, err := b.prover().Recall(ctx, &v.State); err != nil {
+		if _, err := b.prover.Recall(ctx, &v.State); err != nil {
 			return err
 		}
 		v.countEdges(func(int) bool { return true }) // they are left to the client

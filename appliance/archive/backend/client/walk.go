@@ -39,7 +39,7 @@ type walk struct {
 // outlineAt is that of the files of a torrent as they are on disk.
 func (b *Backend) outlineAt(ctx context.Context, handle string, p place, routine bool) (onDisk, error) {
 	now := b.o.Clock.Now()
-	if w := b.memory.walk(handle); routine && w.holds(p, now) {
+	if w, _ := b.memory.walks.get(handle); routine && w.holds(p, now) {
 		return w.found, nil
 	}
 	w := &walk{place: p, at: now, stamps: map[string]hashcache.Key{}}
@@ -49,9 +49,9 @@ func (b *Backend) outlineAt(ctx context.Context, handle string, p place, routine
 		settled = settled && disk.Youth(stamp, now) == 0 // or a change within the same tick would not show
 	}
 	if settled {
-		b.memory.keepWalk(handle, w)
+		b.memory.walks.put(handle, w)
 	} else {
-		b.memory.keepWalk(handle, nil)
+		b.memory.walks.put(handle, nil)
 	}
 	return w.found, err
 }

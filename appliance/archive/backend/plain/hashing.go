@@ -13,14 +13,10 @@ import (
 	"signalbox/appliance/archive/files/verify"
 )
 
-func (b *Backend) prover() content.Prover {
-	return content.Prover{Cache: b.o.Cache, Options: b.o.Verify}
-}
-
 // hash reads the files. Long work is cut into parts, so that what is done survives an interruption.
 func (b *Backend) hash(ctx context.Context, s *snapshot, missing []int, asked backend.TreeOptions) (stale error) {
 	done := verify.Progress{TotalFiles: len(missing), TotalBytes: s.bytesOf(missing)}
-	p := b.prover()
+	p := b.prover
 	p.Options.PassUnreadable = true
 	if rate := asked.BytesPerSecond; rate > 0 {
 		p.Options.BytesPerSecond = min(rate, cmp.Or(p.Options.BytesPerSecond, rate))
@@ -94,10 +90,10 @@ func (b *Backend) learnProven(ctx context.Context, id string, r *verify.Result) 
 		return err
 	}
 	defer b.noteCorrection(s)
-	if _, err := b.prover().Recall(ctx, &s.State); err != nil { // so that a correction shows
+	if _, err := b.prover.Recall(ctx, &s.State); err != nil { // so that a correction shows
 		return err
 	}
-	return b.prover().Learn(ctx, &s.State, s.Fitting(r))
+	return b.prover.Learn(ctx, &s.State, s.Fitting(r))
 }
 
 // noteCorrection follows a reading of files that were hashed already. One may have other bytes in the same state, as after it was
@@ -121,7 +117,7 @@ func (b *Backend) Check(ctx context.Context, id string, progress func(verify.Pro
 	}
 	defer unlock()
 	defer b.noteCorrection(s)
-	p := b.prover()
+	p := b.prover
 	p.Options.Progress = progress
 	if _, err := p.Recall(ctx, &s.State); err != nil {
 		return nil, err

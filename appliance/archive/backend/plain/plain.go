@@ -38,6 +38,7 @@ import (
 
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/content"
 	"signalbox/appliance/archive/backend/disk"
 	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/files/beneath"
@@ -79,10 +80,10 @@ type Options struct {
 // Backend implements backend.Backend. It is safe for concurrent use.
 type Backend struct {
 	o        Options
+	prover   content.Prover
 	torrents torrentCache
 	change   sync.Mutex   // held while files of the backend's own are written or moved
 	hashing  disk.KeyLock // by resource: content is hashed by one call at a time
-	pins     pins
 
 	mu       sync.Mutex
 	index    *index             // of the last scan; nil: none yet
@@ -127,7 +128,8 @@ func New(o Options) (*Backend, error) {
 		o.proven = func() {}
 	}
 	o.Verify = verify.Options{BytesPerSecond: o.Verify.BytesPerSecond, Clock: o.Clock}
-	return &Backend{o: o, memories: map[string]*memory{}, torrents: torrentCache{byKey: map[hashcache.Key]*torrent.Metainfo{}}}, nil
+	return &Backend{o: o, prover: content.Prover{Cache: o.Cache, Options: o.Verify}, memories: map[string]*memory{},
+		torrents: torrentCache{byKey: map[hashcache.Key]*torrent.Metainfo{}}}, nil
 }
 
 // Describe implements backend.Backend. It fails with UNAVAILABLE when a root is not what it was when it was opened; the description

@@ -344,7 +344,6 @@ func (b *Backend) ListResources(ctx context.Context) (*backend.Listing, error) {
 	b.mu.Lock()
 	maps.DeleteFunc(b.memories, func(id string, _ *memory) bool { return ix.resources[id] == nil })
 	b.mu.Unlock()
-	b.pins.expire(b.o.Clock.Now())
 	out.Token = hexSum(h)
 	return out, nil
 }

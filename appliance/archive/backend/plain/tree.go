@@ -20,11 +20,7 @@ func (b *Backend) ContentTree(ctx context.Context, id string, o backend.TreeOpti
 	if err != nil {
 		return nil, err
 	}
-	tree, err := b.tree(ctx, s)
-	if err == nil && o.Pin && s.Meta == nil {
-		b.pins.add(id, tree, b.o.Clock.Now())
-	}
-	return tree, err
+	return b.tree(ctx, s)
 }
 
 // maxLooks bounds how often one call lists a tree whose files vanish or are touched.
@@ -82,7 +78,7 @@ func (b *Backend) complete(ctx context.Context, s *snapshot, o backend.TreeOptio
 		return err
 	}
 	defer unlock()
-	if missing, err = b.prover().Recall(ctx, &s.State); err != nil || len(missing) == 0 { // another call may have done it
+	if missing, err = b.prover.Recall(ctx, &s.State); err != nil || len(missing) == 0 { // another call may have done it
 		return err
 	}
 	err = b.hash(ctx, s, missing, o)
@@ -99,7 +95,7 @@ func (b *Backend) complete(ctx context.Context, s *snapshot, o backend.TreeOptio
 
 // unhashed recalls what is proven in a new look at a resource. It sets aside the files of a folder that keep changing.
 func (b *Backend) unhashed(ctx context.Context, s *snapshot) ([]int, error) {
-	missing, err := b.prover().Recall(ctx, &s.State)
+	missing, err := b.prover.Recall(ctx, &s.State)
 	if err != nil || s.Meta != nil || !b.memory(s.res.id).strike(s, missing, b.o.Clock.Now()) {
 		return missing, err
 	}

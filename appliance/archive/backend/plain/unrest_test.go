@@ -5,6 +5,7 @@ package plain
 import (
 	"fmt"
 	"os"
+	"sync/atomic"
 	"testing"
 
 	"signalbox/appliance/archive"
@@ -94,5 +95,25 @@ func TestALinkAfterAnEditSetsNothingAside(t *testing.T) {
 	write(t, d.root+"/t/other", []byte("new"))
 	if files := d.read(t, "t").Files.Len(); files != 2 {
 		t.Errorf("%d files, want 2", files)
+	}
+}
+
+func TestAMappedFileIsHashedAgainOnceItIsClosed(t *testing.T) {
+	t.Parallel()
+	var reads atomic.Int64
+	d := setup(t, func(o *Options) { counting(o, t, o.Roots[0].Dir.Dir(), &reads) })
+	write(t, d.root+"/t/photo", []byte("still"))
+	write(t, d.root+"/t/index", []byte("mapped"))
+	d.read(t, "t")
+	writer, err := os.OpenFile(d.root+"/t/index", os.O_RDWR, 0)
+	must(t, err)
+	d.SetAsideMapped(archive.FolderID("main", "t"), "t/index")
+	if r := d.only(t); r.FileCount != 1 || r.UncarriedCount != 1 {
+		t.Errorf("while it is open: %v", r)
+	}
+	must(t, writer.Close())
+	reads.Store(0)
+	if files := d.read(t, "t").Files.Len(); files != 2 || reads.Load() != 1 {
+		t.Errorf("%d files after %d reads, want 2 after 1", files, reads.Load())
 	}
 }

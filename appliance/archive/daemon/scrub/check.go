@@ -280,35 +280,18 @@ func (s *Scrubber) locate(ctx context.Context, r *reading, m *pb.ResourceSummary
 // queueDue asks for scrubs of the copies that listings have marked. It looks once more: a listing may have met a job between
 // its change of a link and its note of that.
 func (s *Scrubber) queueDue(ctx context.Context) error {
-	var ids []string
-	if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		ids, err = selectDueReadings(tx, queueAtOnce)
-		return err
-	}); err != nil || len(ids) == 0 {
-		return err
-	}
-	for _, id := range ids {
-		if _, err := s.revise(ctx, id, func(r *reading) error {
+	ids, err := view(ctx, s, func(tx store.Reader, _ string) ([]string, error) { return selectDueReadings(tx, queueAtOnce) }, "")
+	for i := 0; i < len(ids) && err == nil; i++ {
+		_, err = s.revise(ctx, ids[i], func(r *reading) error {
 			if r.State == touched && r.Queued != unlocated && s.compare(r.Root, r.files).state == asRead {
 				r.become(asRead, "")
 			}
+			r.queues, r.due = r.due, false
 			return nil
-		}); err != nil {
-			return err
-		}
+		})
 	}
-	return s.o.Store.Update(ctx, "scrub.queue", func(tx *store.Tx) error {
-		for _, id := range ids {
-			due, err := takeDue(tx, id)
-			if err == nil && due {
-				err = want(tx, id, inHours)
-			}
-			if err != nil {
-				return err
-			}
-			s.changed(tx, id)
-		}
-		tx.Hint(func() { poke(s.work) }) // there may be more
-		return nil
-	})
+	if len(ids) == queueAtOnce {
+		poke(s.work) // there may be more
+	}
+	return err
 }

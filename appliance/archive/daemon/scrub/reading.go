@@ -32,6 +32,7 @@ type reading struct {
 	version int64
 	readingState
 	files, stored []readFile // sorted by path: as they are to be, and as they were loaded
+	queues        bool       // storing it asks for a scrub
 	renewed       bool       // it is stored even if nothing differs, so that a listing under way does not take the copy for missing
 	bytes         uint64     // of its files, once they were compared with the disk
 }
@@ -281,7 +282,11 @@ func (s *Scrubber) storeReading(tx *store.Tx, r *reading) error {
 	if r.due {
 		tx.Hint(func() { poke(s.work) })
 	}
-	return cmp.Or(putReading(tx, r), putReadFiles(tx, r))
+	if err := cmp.Or(putReading(tx, r), putReadFiles(tx, r)); err != nil || !r.queues {
+		return err
+	}
+	s.changed(tx, r.id)
+	return want(tx, r.id, inHours)
 }
 
 // isLitter reports a file of a folder that no reading covers: other programs rewrite it all the time, and each change would have the

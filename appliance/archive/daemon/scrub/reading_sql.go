@@ -73,12 +73,6 @@ func selectDueReadings(tx store.Reader, limit int) ([]string, error) {
 	return store.Column[string](tx, `SELECT resource_id FROM readings WHERE due = 1 LIMIT ?`, limit)
 }
 
-// takeDue clears the mark for a scrub, and reports whether it was set.
-func takeDue(tx *store.Tx, id string) (bool, error) {
-	res, err := tx.Exec(`UPDATE readings SET due = 0, version = version + 1 WHERE resource_id = ? AND due = 1`, id)
-	return err == nil && res.RowsAffected() == 1, err
-}
-
 func putReading(tx *store.Tx, r *reading) error {
 	text, err := json.Marshal(r.readingState)
 	if err == nil {

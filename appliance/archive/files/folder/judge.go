@@ -12,7 +12,6 @@ const (
 	Unchanged Verdict = iota // as far as is known, if a digest is not
 	Touched                  // it has the same bytes under another mtime
 	Edited
-	Renamed // its bytes have come from another path
 	Busy    // a program has written it without moving its mtime
 	Corrupt // nothing explains its other bytes
 )
@@ -24,7 +23,7 @@ type Version struct {
 	Digest string    // in any one encoding; "": not known
 }
 
-// Clues are what a caller knows beside two versions. Judge calls the functions only if it must; nil stands for false.
+// Clues are what a caller knows beside two versions. Judge calls InUse only if it must; nil stands for false.
 type Clues struct {
 	// Differs: a reading has shown that the bytes differ, whatever the digests are.
 	Differs bool
@@ -32,11 +31,7 @@ type Clues struct {
 	Immutable bool
 	// InUse reports a program that may write the file through a memory map.
 	InUse func() bool
-	// KnownBytes reports that the later version was there before, under another path.
-	KnownBytes func() bool
 }
-
-func holds(clue func() bool) bool { return clue != nil && clue() }
 
 // Judge says what has become of a file. An edit moves its mtime, and bit rot does not.
 func Judge(was, now Version, c Clues) Verdict {
@@ -52,9 +47,7 @@ func Judge(was, now Version, c Clues) Verdict {
 		return Touched
 	case !looksAlike:
 		return Edited
-	case holds(c.KnownBytes):
-		return Renamed
-	case holds(c.InUse):
+	case c.InUse != nil && c.InUse():
 		return Busy
 	}
 	return Corrupt

@@ -30,7 +30,6 @@ func TestJudge(t *testing.T) {
 		{"a write into a torrent", a, other(small, later), Clues{Immutable: true}, Corrupt},
 		{"a torrent's file is cut short", a, other(1, later), Clues{Immutable: true}, Edited},
 		{"mapped", a, other(small, fine), Clues{InUse: yes}, Busy},
-		{"names swapped", a, other(small, fine), Clues{KnownBytes: yes, InUse: yes}, Renamed},
 		{"an edit within the second", good(small, second), other(small, fine), Clues{}, Edited},
 	} {
 		if got := Judge(c.was, c.now, c.clues); got != c.want {

@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/truncate"
 )
 
 // Facts is the TorrentFacts message (archive 2.10). v1_layout_aligned is set for pure v2 as well: its files lie
@@ -32,17 +33,7 @@ func (m *Metainfo) Identity() *archivepb.ResourceIdentity {
 }
 
 // DisplayName cuts a name to 512 bytes without splitting a character.
-func DisplayName(name string) string {
-	const most = 512
-	if len(name) <= most {
-		return name
-	}
-	cut := most
-	for cut > 0 && name[cut]&0xc0 == 0x80 {
-		cut--
-	}
-	return name[:cut]
-}
+func DisplayName(name string) string { return truncate.Bytes(name, 512) }
 
 // TreeFingerprint computes the identity of content without a torrent (archive 2.4, tree_fingerprint): SHA-256
 // over path, size and file digest of all files. Files are added in ascending byte order of their paths; each gives

@@ -177,16 +177,13 @@ func (v *V2Pieces) advance(n int64) {
 func (v *V2Pieces) endPiece() {
 	state := v.gap
 	if state == Unchecked {
-		state = Bad
-		if v.file.layer == nil {
-			if merkleRoot(v.leaves, [32]byte{}) == v.file.Root {
-				state = Good
-			}
-		} else {
-			got := merkleRootOf(v.leaves, v.m.PieceBytes/blockBytes)
-			if [32]byte(v.file.layer[32*v.piece:32*v.piece+32]) == got {
-				state = Good
-			}
+		want := v.file.Root
+		if v.file.layer != nil { // the last piece is filled up with zero leaves
+			want = [32]byte(v.file.layer[32*v.piece:])
+			v.leaves = append(v.leaves, make([]byte, 32*int(v.m.PieceBytes/blockBytes)-len(v.leaves))...)
+		}
+		if state = Bad; merkleRoot(v.leaves, [32]byte{}) == want {
+			state = Good
 		}
 	}
 	at := int(v.file.Offset/v.m.PieceBytes) + v.piece
