@@ -1,6 +1,8 @@
 package store
 
 import (
+	"database/sql"
+	"database/sql/driver"
 	"encoding/json"
 	"time"
 
@@ -69,4 +71,22 @@ func FromJSON(text string, into any) error {
 		return fault.Wrap(fault.Internal, err, "decode a JSON column")
 	}
 	return nil
+}
+
+// JSON is a JSON column as a destination of Scan, for which v must be a pointer, or as an argument.
+func JSON(v any) JSONColumn { return JSONColumn{v} }
+
+// JSONColumn is what JSON returns.
+type JSONColumn struct{ v any }
+
+// Value implements driver.Valuer.
+func (c JSONColumn) Value() (driver.Value, error) { return JSONText(c.v) }
+
+// Scan implements sql.Scanner.
+func (c JSONColumn) Scan(src any) error {
+	var text sql.NullString
+	if err := text.Scan(src); err != nil {
+		return err
+	}
+	return FromJSON(text.String, c.v)
 }

@@ -30,18 +30,20 @@ const (
 	CapVerifyPieces         = "verify.pieces"
 	CapStartsWhole          = "backend.starts_whole" // a torrent is started only with all its files
 	CapFolders              = "content.folders"      // content without a torrent, and purges that are proven file by file
-	CapBare                 = "content.bare"         // links at the top of a root, and trees without files
 	CapDestination          = "content.destination"  // content roots are created on request
 	CapSplitPool            = "content.split_pool"   // a content root is a pool that refuses links between its disks
 )
 
 var capabilities = []string{CapRouteSharedDirectory, CapRouteRsyncSSH, CapRouteSyncthing, CapRouteDirect, CapRouteRelayed, CapRouteAutomatic,
 	CapRouteProvisioning, CapSparse, CapReflink, CapHardlink, CapPartfileCopy, CapPartfileExplode, CapV2, CapPaddingSynthesis, CapEviction,
-	CapRestore, CapExportMetainfo, CapAddVerified, CapVerifyPieces, CapStartsWhole, CapFolders, CapBare, CapDestination, CapSplitPool}
+	CapRestore, CapExportMetainfo, CapAddVerified, CapVerifyPieces, CapStartsWhole, CapFolders, CapDestination, CapSplitPool}
 
 // ExtendSelection, among the required capabilities of a job, marks a transfer that adds files to the selection of a torrent that
 // the target has.
 const ExtendSelection = "content.extend_selection"
+
+// Bare marks a job of an earlier release that requests no file.
+const Bare = "content.bare"
 
 // ExtendsSelection reports such a transfer.
 func ExtendsSelection(def *pb.JobDefinition) bool {
@@ -51,7 +53,7 @@ func ExtendsSelection(def *pb.JobDefinition) bool {
 // EveryDaemonHas reports a required capability that no daemon announces. Stored job definitions have these names, and their digests
 // forbid removing them.
 func EveryDaemonHas(required string) bool {
-	return slices.Contains([]string{ExtendSelection, "content.tree", "content.groups", "content.scrub", "content.attributes",
+	return slices.Contains([]string{ExtendSelection, Bare, "content.tree", "content.groups", "content.scrub", "content.attributes",
 		"content.undo_refresh", "content.repair_in_place"}, required)
 }
 

@@ -1,6 +1,8 @@
 package archive
 
 import (
+	"database/sql/driver"
+
 	"google.golang.org/protobuf/proto"
 
 	pb "signalbox/appliance/archive/archivepb"
@@ -31,6 +33,36 @@ func ReadStored(b []byte, m proto.Message) (bool, error) {
 		return false, fault.Wrap(fault.Corrupt, err, "a stored message cannot be read")
 	}
 	return true, nil
+}
+
+// Column is the stored form of a message, as a destination of Scan or as an argument. A nil message is NULL.
+func Column[M proto.Message](m *M) MessageColumn[M] { return MessageColumn[M]{m} }
+
+// MessageColumn is what Column returns.
+type MessageColumn[M proto.Message] struct{ m *M }
+
+// Value implements driver.Valuer.
+func (c MessageColumn[M]) Value() (driver.Value, error) {
+	b, err := Stored(*c.m)
+	if b == nil {
+		return nil, err
+	}
+	return b, nil
+}
+
+// Scan implements sql.Scanner.
+func (c MessageColumn[M]) Scan(src any) error {
+	b, _ := src.([]byte)
+	if src == nil {
+		var none M
+		*c.m = none
+		return nil
+	}
+	*c.m = (*c.m).ProtoReflect().New().Interface().(M)
+	if err := proto.Unmarshal(b, *c.m); err != nil {
+		return fault.Wrap(fault.Internal, err, "a stored message cannot be read") // Corrupt would stop all writes for one row
+	}
+	return nil
 }
 
 // ReadStoredDetail reads a stored ErrorDetail; nil where there is none.

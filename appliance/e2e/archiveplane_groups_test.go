@@ -354,7 +354,7 @@ func linkingKeepsMembersVerified(t *testing.T, g *crossSeeds) {
 	}
 }
 
-// TestPolicyTakesGroupsOnceConfirmed starts with a policy as the last release stored it.
+// TestPolicyTakesGroupsOnceConfirmed starts with a policy as an upgrade leaves it that was enabled before there were groups.
 func TestPolicyTakesGroupsOnceConfirmed(t *testing.T) {
 	needs.WholeSuite(t)
 	needs.Time(t)
@@ -365,15 +365,14 @@ func TestPolicyTakesGroupsOnceConfirmed(t *testing.T) {
 		"select": map[string]any{"labels": []string{"done"}}, "on": []any{map[string]any{"daemon": g.to.ID}},
 		"give_up": map[string]any{"retention_seconds": 3600}}}, 201, nil)
 	g.restartWith(func() {
-		g.Write(`UPDATE archive_policies SET enabled = 1`)
+		g.Write(`UPDATE archive_policies SET enabled = 1, rule = json_set(rule, '$.review_evictions', json('true'))`)
 		g.Write(`UPDATE archive_batches SET started_by = created_by`)
 	})
 	g.Eventually("the old policy to ask for confirmation", func() bool {
 		_, plan := g.Admin("GET", path+"/plan", nil)
-		return strings.Contains(string(plan), "enable the policy again") && strings.Contains(string(plan), "3 such torrents")
+		return strings.Count(string(plan), "signalbox policies enable keep") >= len(groupMembers)
 	})
 	g.seeds(g.from, groupMembers...)
-	g.seeds(g.to, "pack")
 
 	g.Do("POST", path+"/enable", map[string]any{"revision": 1}, 200, nil)
 	g.Do("POST", path+"/retry", map[string]any{}, 200, nil) // or it would pause after the refusal

@@ -51,6 +51,7 @@ func TestWhichPoliciesAnUpgradeKeepsFromEvicting(t *testing.T) {
 	for change, want := range map[string][]string{
 		`SELECT 1`: nil, // camera evicts and ignores only litter; code has patterns and does not evict
 		ignoreMore: {"camera"},
+		`UPDATE archive_policies SET rule = json_remove(rule, '$.groups')`:                               {"camera"},
 		ignoreMore + `UPDATE archive_policies SET rule = json_set(rule, '$.git_patterns', json('true'))`: nil,
 	} {
 		path := unpackReleased(t, fixture, t.TempDir(), change)

@@ -313,7 +313,7 @@ func (s *Service) planResume(tx store.Reader, text string) (Plan, error) {
 	if err != nil {
 		return Plan{}, err
 	}
-	asked := d.Asked()
+	asked := d.Request
 	evicts, err := policyEvicts(tx, asked.Origin.Policy)
 	held := slices.Contains(d.Offers, job.Offer{Name: string(job.Resume)})
 	switch {

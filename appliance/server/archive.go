@@ -232,7 +232,6 @@ func (p *archiveControl) buildServices(log zerolog.Logger, replaced func() bool)
 		Audit:     p.auditLog,
 		Hub:       p.hub,
 		Preflight: p.preflight,
-		Storage:   p.preflight,
 		Routes:    p.routes,
 		People:    jobPeople{p.notify, log},
 
@@ -242,7 +241,7 @@ func (p *archiveControl) buildServices(log zerolog.Logger, replaced func() bool)
 		MayPurge: func(ctx context.Context, jobNo int64) (*pb.ErrorDetail, error) {
 			return p.policies.MayPurge(ctx, jobNo)
 		},
-	}, job.Options{
+
 		Clock:        p.clock,
 		Observer:     p.metrics,
 		CommandRetry: p.cfg.Archive.CommandRetry.Std(),

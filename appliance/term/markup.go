@@ -135,11 +135,6 @@ func unfilled(text string) string {
 	return text
 }
 
-// RestoreFile is the command that brings one file from one copy to another. Pages show it as it is.
-func RestoreFile(path, from, to string) string {
-	return "`signalbox versions restore " + human.ShellWord(path) + " --from " + human.ShellWord(from) + " --to " + human.ShellWord(to) + "`"
-}
-
 // NameDaemons replaces role names by the daemons' names.
 func NameDaemons(reason, source, target string) string {
 	return replace(roleParts, reason, map[string]string{TheSource: source, TheTarget: target, ThisDaemon: target})

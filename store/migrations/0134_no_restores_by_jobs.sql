@@ -16,3 +16,12 @@ ALTER TABLE archive_preview_files DROP COLUMN sha256;
 ALTER TABLE archive_preview_files DROP COLUMN verdict;
 ALTER TABLE archive_mirrors DROP COLUMN disks;
 ALTER TABLE archive_comparisons DROP COLUMN behind_since;
+
+-- Every policy now takes cross-seeded torrents as a group. One that was enabled before there were groups evicts nothing until it is
+-- enabled again.
+UPDATE archive_policies SET rule = json_set(rule, '$.review_evictions', json('true'))
+WHERE enabled AND rule ->> 'give_up' IS NOT NULL AND rule ->> 'groups' IS NULL;
+UPDATE archive_policies SET rule = json_remove(rule, '$.groups');
+
+-- Whether the content of a held eviction is at its source is no longer stored.
+UPDATE archive_held_evictions SET state = 'held' WHERE state = 'absent';

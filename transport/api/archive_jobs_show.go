@@ -2,7 +2,6 @@ package api
 
 import (
 	"github.com/google/uuid"
-	"google.golang.org/protobuf/proto"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -23,8 +22,8 @@ func showPeer(p *job.Peer) *shape.JobPeer {
 
 func showProgress(j *job.Job) shape.JobProgress {
 	out := shape.JobProgress{OverallFraction: float64(j.Permille) / 1000, MovedAt: instant(j.MovedAt)}
-	p := &pb.Progress{}
-	if len(j.Progress) == 0 || proto.Unmarshal(j.Progress, p) != nil {
+	p := j.Progress
+	if p == nil {
 		return out
 	}
 	if int64(archive.OverallPermille(j.Operation, j.Position, p.GetFractionComplete())) != int64(j.Permille) {
@@ -44,7 +43,7 @@ func showJob(l *job.Listed) shape.Job {
 	out := shape.Job{ID: j.ID.String(), Operation: enumText(j.Operation), Title: j.Title, State: enumText(j.State), Source: showPeer(&l.Source),
 		Target: showPeer(&l.Target), ParentID: idOrNull(l.Parent), Step: optional.Of(enumText(l.Step)), StepNumber: min(j.Position+1, l.Steps),
 		Steps: l.Steps, Attempt: j.Attempt, Failures: j.Failures, Allowance: j.Allowance, Committed: j.Committed, Progress: showProgress(j),
-		Error: showStoredError(j.Error), Revision: j.Revision, Sequence: j.Sequence, Foreign: j.Placeholder,
+		Error: showArchiveError(j.Error), Revision: j.Revision, Sequence: j.Sequence, Foreign: j.Placeholder,
 		RetainUntil: instant(j.RetainUntil), CreatedBy: j.CreatedBy, CreatedAt: shape.Time(j.CreatedAt), StartedAt: instant(j.StartedAt),
 		EndedAt: instant(j.EndedAt), Restore: optional.Of(j.Restore.String())}
 	switch j.State {
@@ -60,7 +59,7 @@ func showJob(l *job.Listed) shape.Job {
 		out.Waiting = &shape.JobWait{Reason: s.Reason, Detail: s.Detail, ReturnsTo: out.State, RetryAt: instant(s.Until)}
 		out.Progress.BytesPerSecond = 0
 	}
-	req := j.Asked()
+	req := j.Request
 	out.ResourceID, out.RouteID, out.EvictAfter, out.Refresh = req.ResourceID, idOrNull(req.Route), req.EvictAfter, req.Refresh
 	out.Undoes = req.Undoes.Strings()
 	out.Mend, out.EvictJobID = req.Mend != "", idOrNull(l.Evict)

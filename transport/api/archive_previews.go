@@ -155,11 +155,7 @@ func showPreview(p *preflight.Preview) shape.Preview {
 		FinishedAt: instant(p.FinishedAt), Request: showPreviewRequest(p.Request)}
 }
 
-func showPreviewRequest(stored string) *shape.PreviewRequest {
-	var r job.Request
-	if r.UnmarshalJSON([]byte(stored)) != nil {
-		return nil
-	}
+func showPreviewRequest(r job.Request) *shape.PreviewRequest {
 	retention := archive.DefaultTrashRetention
 	if d := r.Policies.GetTrashRetention(); d != nil {
 		retention = d.AsDuration()

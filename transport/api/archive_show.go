@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"signalbox/appliance/archive"
@@ -38,18 +37,6 @@ func showArchiveError(d *pb.ErrorDetail) *shape.ArchiveError {
 		e.Details = map[string]string{}
 	}
 	return e
-}
-
-// showStoredError reads an ErrorDetail from the database.
-func showStoredError(b []byte) *shape.ArchiveError {
-	if len(b) == 0 {
-		return nil
-	}
-	d := &pb.ErrorDetail{}
-	if proto.Unmarshal(b, d) != nil {
-		return &shape.ArchiveError{Code: "internal", Message: "the stored error cannot be read", Details: map[string]string{}}
-	}
-	return showArchiveError(d)
 }
 
 func showDaemon(d *registry.Daemon) shape.Daemon {

@@ -358,11 +358,7 @@ func TestListJobsFilters(t *testing.T) {
 func TestProgressOfTheStepBefore(t *testing.T) {
 	t.Parallel()
 	p := &pb.Progress{FractionComplete: 1, FilesTotal: 2, FilesDone: 2, Bytes: &pb.ByteCounters{Known: true, LogicalTotal: 10, LogicalDone: 10}}
-	stored, err := proto.Marshal(p)
-	if err != nil {
-		t.Fatal(err)
-	}
-	j := &job.Job{Operation: pb.JobOperation_JOB_OPERATION_TRANSFER, Position: 0, Progress: stored, Permille: 100}
+	j := &job.Job{Operation: pb.JobOperation_JOB_OPERATION_TRANSFER, Position: 0, Progress: p, Permille: 100}
 	if got := showProgress(j); got.Fraction != 1 || got.BytesDone == nil || *got.BytesDone != 10 || got.OverallFraction != 0.1 || got.MovedAt != nil {
 		t.Errorf("at the end of a step: %+v", got)
 	}

@@ -162,7 +162,7 @@ func (d *Daemon) capabilities() []string {
 		list = append(list, archive.CapDestination)
 	}
 	if _, ok := d.o.Inventory.(backend.Folders); ok {
-		list = append(list, archive.CapFolders, archive.CapBare)
+		list = append(list, archive.CapFolders)
 	}
 	slices.Sort(list)
 	return slices.Compact(list)

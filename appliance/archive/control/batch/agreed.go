@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
-	"unicode"
 
 	"signalbox/appliance/archive/control/preflight"
 	"signalbox/appliance/kit/human"
@@ -64,29 +62,6 @@ func (a Agreed) exceeded(fresh Agreed, refresh bool) string {
 	return ""
 }
 
-// gist is a refusal without its numbers and the names that it quotes or lists. It only folds the like lines of one preview, which
-// may quote any daemon's errors; nothing is decided by it.
-func gist(refusal string) string {
-	var b strings.Builder
-	quoted, escaped := false, false
-	for _, r := range refusal {
-		switch {
-		case escaped:
-			escaped = false
-		case quoted && r == '\\':
-			escaped = true
-		case r == '"':
-			quoted = !quoted
-		case quoted:
-		case r == ':' || r == '(':
-			return b.String()
-		case !unicode.IsDigit(r):
-			b.WriteRune(r)
-		}
-	}
-	return b.String()
-}
-
 // Sums are what the items of a preview add up to. Sizes are in bytes.
 type Sums struct {
 	Files     uint64   `json:"files"`
@@ -120,17 +95,6 @@ type Remark struct {
 	varies bool // the others have other numbers or names, and Text says so
 }
 
-// maxConflicts is how many kinds of conflict get a line; one more line counts the rest.
-const maxConflicts = 30
-
-func conflict(list []Remark, it *Item) []Remark {
-	key, text := it.Agreed.Code+" "+gist(it.Detail), it.Detail
-	if len(list) >= maxConflicts && !slices.ContainsFunc(list, func(r Remark) bool { return r.key == key }) {
-		key, text = "", "other conflicts; the list of items has each one"
-	}
-	return remark(list, key, it.Name, text, "")
-}
-
 func remark(list []Remark, key, name, text, code string) []Remark {
 	if i := slices.IndexFunc(list, func(r Remark) bool { return r.key == key }); i >= 0 {
 		r := &list[i]
@@ -161,7 +125,7 @@ func sum(items []Item, queued map[string]uint64) Sums {
 	for i := range items {
 		it, a := &items[i], &items[i].Agreed
 		if it.State == Refused {
-			s.Conflicts = conflict(s.Conflicts, it)
+			s.Conflicts = remark(s.Conflicts, a.Code, it.Name, it.Detail, "")
 		}
 		if it.State != Queued {
 			continue

@@ -14,13 +14,9 @@ const batchSelect = `SELECT batch_no, id, operation, title, state, paused, hours
 	FROM archive_batches `
 
 func scanBatch(row *store.Row) (b Batch, err error) {
-	var sums string
-	if err := row.Scan(&b.No, &b.ID, &b.Operation, &b.Title, &b.State, &b.Paused, &b.Hours, &sums, &b.Error, &b.CreatedBy, &b.StartedBy,
-		&b.CreatedAt, &b.StartedAt, &b.EndedAt); err != nil {
-		return b, err
-	}
 	b.Sums = sum(nil, nil)
-	err = store.FromJSON(sums, &b.Sums)
+	err = row.Scan(&b.No, &b.ID, &b.Operation, &b.Title, &b.State, &b.Paused, &b.Hours, store.JSON(&b.Sums), &b.Error, &b.CreatedBy, &b.StartedBy,
+		&b.CreatedAt, &b.StartedAt, &b.EndedAt)
 	return b, err
 }
 
@@ -43,31 +39,20 @@ func batchesBefore(tx store.Reader, before int64, limit int) ([]Batch, error) {
 }
 
 func selectWish(tx store.Reader, no int64) (w Wish, err error) {
-	var text string
-	if err = tx.QueryRow(`SELECT wish FROM archive_batches WHERE batch_no = ?`, no).Scan(&text); err == nil {
-		err = store.FromJSON(text, &w)
-	}
+	err = tx.QueryRow(`SELECT wish FROM archive_batches WHERE batch_no = ?`, no).Scan(store.JSON(&w))
 	return w, err
 }
 
 func insertBatch(tx *store.Tx, b *Batch, w Wish) error {
-	wish, err := store.JSONText(w)
-	if err != nil {
-		return err
-	}
 	res, err := tx.Exec(`INSERT INTO archive_batches (id, operation, title, state, hours, wish, created_by, created_at) VALUES (?, ?, ?, ?, ?, ?, ?, ?)`,
-		b.ID, string(b.Operation), b.Title, string(b.State), b.Hours, wish, b.CreatedBy, b.CreatedAt)
+		b.ID, string(b.Operation), b.Title, string(b.State), b.Hours, store.JSON(w), b.CreatedBy, b.CreatedAt)
 	b.No = res.LastInsertID()
 	return err
 }
 
 func updateBatch(tx *store.Tx, b *Batch) error {
-	sums, err := store.JSONText(b.Sums)
-	if err != nil {
-		return err
-	}
-	_, err = tx.Exec(`UPDATE archive_batches SET title = ?, state = ?, paused = ?, hours = ?, sums = ?, error = ?, started_by = ?, started_at = ?,
-		ended_at = ? WHERE batch_no = ?`, b.Title, string(b.State), b.Paused, b.Hours, sums, b.Error, b.StartedBy, b.StartedAt, b.EndedAt, b.No)
+	_, err := tx.Exec(`UPDATE archive_batches SET title = ?, state = ?, paused = ?, hours = ?, sums = ?, error = ?, started_by = ?, started_at = ?,
+		ended_at = ? WHERE batch_no = ?`, b.Title, string(b.State), b.Paused, b.Hours, store.JSON(b.Sums), b.Error, b.StartedBy, b.StartedAt, b.EndedAt, b.No)
 	return err
 }
 

@@ -8,7 +8,6 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/copies"
-	"signalbox/appliance/archive/control/decide"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/route"
 	"signalbox/appliance/archive/jobsql"
@@ -26,13 +25,9 @@ func Machines(tx store.Reader) (map[int64]*Machine, error) {
 	}
 	all := map[int64]*Machine{}
 	return all, store.Each(tx, func(row *store.Row) error {
-		var raw []byte
 		var minor uint32
 		m, limits := &Machine{}, &pb.Limits{}
-		if err := row.Scan(&m.No, &m.ID, &m.Name, &m.Remote, &m.Online, &m.Barred, &raw, &m.Limit, &minor, &m.JoinedAt); err != nil {
-			return err
-		}
-		_, err := archive.ReadStored(raw, limits)
+		err := row.Scan(&m.No, &m.ID, &m.Name, &m.Remote, &m.Online, &m.Barred, archive.Column(&limits), &m.Limit, &minor, &m.JoinedAt)
 		m.Away, m.Mismatch = away[m.No], archive.Mismatch(m.Name, minor, archive.Minor)
 		m.Online = m.Online && !m.Away.Disk
 		m.Most, all[m.No] = int(limits.GetMaxActiveCursors()), m
@@ -93,31 +88,6 @@ func putLimit(tx *store.Tx, daemon uuid.UUID, jobs int) (found bool, err error) 
 	return res.RowsAffected() > 0, err
 }
 
-// jobFacts are what an item shows of its job.
-type jobFacts struct {
-	id        uuid.UUID
-	operation pb.JobOperation
-	state     pb.JobState
-	wait      pb.WaitReason
-	detail    string       // of its wait or its error
-	code      pb.ErrorCode // of its error
-	committed bool
-	intent    decide.Intent
-	followUp  int64 // the eviction that it went on with
-}
-
-func selectJob(tx store.Reader, no int64) (j jobFacts, err error) {
-	var raw []byte
-	err = tx.QueryRow(`SELECT id, operation, state, wait_reason, wait_detail, error, committed, intent, coalesce(evict_job_no, 0)
-		FROM archive_jobs WHERE job_no = ?`, no).Scan(&j.id, &j.operation, &j.state, &j.wait, &j.detail, &raw, &j.committed, &j.intent, &j.followUp)
-	if err == nil && j.detail == "" {
-		failure := &pb.ErrorDetail{}
-		_, err = archive.ReadStored(raw, failure)
-		j.detail, j.code = failure.GetMessage(), failure.GetCode()
-	}
-	return j, err
-}
-
 // SelectCommits reads the commits whose copies were not given up since.
 func SelectCommits(tx store.Reader) (Commits, error) {
 	type place struct {
@@ -130,26 +100,23 @@ func SelectCommits(tx store.Reader) (Commits, error) {
 		var (
 			c         Commit
 			operation pb.JobOperation
-			raw       []byte
-			step      pb.StepEvidence
+			step      *pb.StepEvidence
 		)
-		if err := row.Scan(&c.JobNo, &c.Job, &operation, &c.SourceNo, &c.TargetNo, &c.From, &raw, &c.EndedAt, &c.IsRefresh); err != nil {
+		if err := row.Scan(&c.JobNo, &c.Job, &operation, &c.SourceNo, &c.TargetNo, &c.From, archive.Column(&step)); err != nil {
 			return err
 		}
 		if operation == evictJob {
 			givenUp[place{c.SourceNo, c.From}] = true
 			return nil
 		}
-		_, err := archive.ReadStored(raw, &step)
 		if c.Copy = step.GetCommit().GetResource(); c.Copy != nil && !givenUp[place{c.TargetNo, c.Copy.GetResourceId()}] {
 			list = append(list, &c)
 		}
-		return err
-	}, `SELECT j.job_no, j.id, j.operation, j.source_daemon_no, j.target_daemon_no, coalesce(j.request ->> 'resource_id', ''), e.evidence,
-			j.ended_at, j.request -> 'refresh' IS NOT NULL
+		return nil
+	}, `SELECT j.job_no, j.id, j.Operation, j.source_daemon_no, j.target_daemon_no, coalesce(j.request ->> 'resource_id', ''), e.evidence
 		FROM archive_jobs j LEFT JOIN archive_evidence e ON e.job_no = j.job_no AND e.step = ?
 		WHERE j.placeholder = 0 AND (j.`+jobsql.TransferOrAdopt+` AND j.`+jobsql.Completed+`
-			OR j.`+jobsql.Evict+` AND j.committed = 1 AND j.`+jobsql.OpenOrCompleted+`)
+			OR j.`+jobsql.Evict+` AND j.Committed = 1 AND j.`+jobsql.OpenOrCompleted+`)
 		ORDER BY j.job_no DESC`, int32(pb.JobStep_JOB_STEP_COMMIT))
 	return NewCommits(list), err
 }

@@ -2,11 +2,8 @@ package batch
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"path"
 	"slices"
-	"strings"
 	"time"
 
 	"signalbox/appliance/archive"
@@ -21,20 +18,10 @@ const (
 	patience = 10 * time.Minute
 	// hashedInTime is more than a disk gives within patience: nobody is kept waiting for that.
 	hashedInTime = 100 << 30
-	// maxMisses is after how many names that it does not know a daemon is asked for no more.
-	maxMisses = 50
 )
 
 // askAgain lies between two questions to a daemon that is still reading.
 var askAgain = loop.Backoff{Initial: 50 * time.Millisecond, Cap: 15 * time.Second}
-
-func (p *previewer) ask(ctx context.Context, filter *pb.ResourceFilter, purpose pb.InventoryPurpose) error {
-	_, wait, err := p.o.Inventory.Query(ctx, p.source.ID, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES, Filter: filter}, purpose)
-	if err == nil {
-		_, err = wait(ctx)
-	}
-	return err
-}
 
 // listed returns what the source has told of.
 func (p *previewer) listed(ctx context.Context) (all []*pb.ResourceSummary, err error) {
@@ -52,15 +39,20 @@ func (p *previewer) listed(ctx context.Context) (all []*pb.ResourceSummary, err 
 	}
 }
 
-// chosen asks the source, and chooses among what it lists and what it has yet to hash.
-func (p *previewer) chosen(ctx context.Context) ([]choice, error) {
-	if err := p.ask(ctx, nil, pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW); err != nil {
-		return nil, err
+// chosen asks the source, and chooses among what it lists and what it has yet to hash. unnamed: it has more to hash than it could name.
+func (p *previewer) chosen(ctx context.Context) (_ []choice, unnamed bool, err error) {
+	_, wait, err := p.o.Inventory.Query(ctx, p.source.ID, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES},
+		pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW)
+	if err == nil {
+		_, err = wait(ctx)
+	}
+	if err != nil {
+		return nil, false, err
 	}
 	// In this order: what another question gets listed meanwhile is in both, and not in neither.
 	var u inventory.Unhashed
 	if err := p.o.Store.View(ctx, func(tx store.Reader) (err error) { u, err = inventory.SelectUnhashed(tx, p.source.No); return err }); err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	all, err := p.listed(ctx)
 	ids := make(map[string]bool, len(all))
@@ -68,25 +60,20 @@ func (p *previewer) chosen(ctx context.Context) ([]choice, error) {
 		ids[r.GetResource().GetResourceId()] = true
 	}
 	u.Named = slices.DeleteFunc(u.Named, func(r *pb.ResourceSummary) bool { return ids[r.GetResource().GetResourceId()] })
-	return p.wish.Selection.choose(append(all, u.Named...)), err
+	return p.wish.Selection.choose(append(all, u.Named...)), u.Others > 0, err
 }
 
 // awaitChosen gives the source time to hash what is chosen.
 func (p *previewer) awaitChosen(ctx context.Context) ([]choice, error) {
 	until := p.o.Clock.Now().Add(patience)
-	chosen, err := p.chosen(ctx)
-	for n := 0; err == nil && worthWaiting(chosen) && p.o.Clock.Now().Before(until); n++ {
+	for n := 0; ; n++ {
+		chosen, unnamed, err := p.chosen(ctx)
+		mayLack := unnamed && (len(chosen) == 0 || slices.ContainsFunc(chosen, func(c choice) bool { return c.resource == nil }))
+		if err != nil || !mayLack && !worthWaiting(chosen) || !p.o.Clock.Now().Before(until) {
+			return chosen, err
+		}
 		loop.Sleep(ctx, p.o.Clock, askAgain.Delay(n))
-		chosen, err = p.chosen(ctx)
 	}
-	names := unlisted(p.wish.Selection, chosen)
-	if err != nil || len(names) == 0 {
-		return chosen, err
-	}
-	if err := p.awaitReading(ctx, names, until); err != nil {
-		return nil, err
-	}
-	return p.chosen(ctx)
 }
 
 func (c choice) unhashed() bool {
@@ -144,41 +131,6 @@ func (s Selection) Gaps(daemon string, u inventory.Unhashed, listed []*pb.Resour
 			inventory.NameOf(placeless[0])))
 	}
 	return gaps
-}
-
-// unlisted are the names that the selection spells out and the inventory may lack only because they are not read yet.
-func unlisted(s Selection, chosen []choice) (names []string) {
-	for _, c := range chosen {
-		if c.resource == nil && c.several == "" {
-			names = append(names, path.Base(strings.ReplaceAll(bareName(c.line), `\`, "/")))
-		}
-	}
-	for _, p := range s.Paths {
-		found := slices.ContainsFunc(chosen, func(c choice) bool { return c.resource != nil && archive.Below(PathOf(c.resource), p) })
-		if !found && strings.Contains(p, "/") {
-			names = append(names, path.Base(p))
-		}
-	}
-	return slices.DeleteFunc(names, func(name string) bool { return len(name) > 255 })
-}
-
-// awaitReading asks for each name, which a daemon answers with BUSY for as long as it reads content of that name. It
-// is for what a list had no room to name.
-func (p *previewer) awaitReading(ctx context.Context, names []string, until time.Time) error {
-	for n, misses := 0, 0; len(names) > 0 && misses < maxMisses && p.o.Clock.Now().Before(until); {
-		var failed *inventory.QueryError
-		err := p.ask(ctx, &pb.ResourceFilter{Text: names[0]}, pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT)
-		switch {
-		case err == nil:
-			names, misses = names[1:], misses+1
-		case errors.As(err, &failed) && failed.Detail.GetCode() == pb.ErrorCode_ERROR_CODE_BUSY:
-			loop.Sleep(ctx, p.o.Clock, askAgain.Delay(n))
-			n, misses = n+1, 0
-		default:
-			return err
-		}
-	}
-	return nil
 }
 
 // nameNamesakesByPath tells items of one name apart. They are in the order of the choices.

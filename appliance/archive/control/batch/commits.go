@@ -2,7 +2,6 @@ package batch
 
 import (
 	"slices"
-	"time"
 
 	"github.com/google/uuid"
 
@@ -16,8 +15,6 @@ type Commit struct {
 	SourceNo, TargetNo int64
 	From               string          // id of the resource at the source
 	Copy               *pb.ResourceRef // at the target
-	EndedAt            time.Time
-	IsRefresh          bool
 }
 
 // Commits finds commits by their content.
@@ -45,9 +42,6 @@ func IdentityNames(id *pb.ResourceIdentity) []string {
 
 // OfJob is nil for a job that made no copy which is still kept.
 func (x Commits) OfJob(jobNo int64) *Commit { return x.byJob[jobNo] }
-
-// From lists the commits whose source had the resource id, at any daemon.
-func (x Commits) From(resourceID string) []*Commit { return x.byName[resourceID] }
 
 // Basis is the newest commit on which the resource can be given up at its daemon; keeperNo 0 stands for any other daemon.
 func (x Commits) Basis(daemonNo int64, r *pb.ResourceRef, keeperNo int64) (best *Commit) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/job"
 	"signalbox/store"
 )
 
@@ -50,8 +51,8 @@ func hasArrived(tx store.Reader, it *Item) (bool, error) {
 	if it.JobNo == 0 {
 		return false, nil
 	}
-	j, err := selectJob(tx, it.JobNo)
-	return j.operation == evictJob || j.state == pb.JobState_JOB_STATE_COMPLETED, err
+	j, err := job.ByNo(tx, it.JobNo)
+	return j.Operation == evictJob || j.State == pb.JobState_JOB_STATE_COMPLETED, err
 }
 
 // fullOfPending reports a source where waiting evictions leave no room for the transfer that they wait for. A group that is larger

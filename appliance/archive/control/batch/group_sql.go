@@ -13,12 +13,8 @@ func selectMembers(tx store.Reader, it *Item) ([]Item, error) {
 	if len(it.Agreed.Group) == 0 {
 		return nil, nil
 	}
-	ids, err := store.JSONText(it.Agreed.Group)
-	if err != nil {
-		return nil, err
-	}
 	return store.All(tx, scanItem, itemSelect+`WHERE batch_no = ? AND request ->> 'resource_id' IN (SELECT value FROM json_each(?))
-		ORDER BY position`, it.BatchNo, ids)
+		ORDER BY position`, it.BatchNo, store.JSON(it.Agreed.Group))
 }
 
 // selectMoveOf finds the item whose transfer or eviction a job is.

@@ -14,19 +14,10 @@ const itemSelect = `SELECT item_no, batch_no, position, name, state, source_daem
 	agreed, detail, tries, retry_at, holder_id, coalesce(job_no, 0), ended_at FROM archive_batch_items `
 
 func scanItem(row *store.Row) (it Item, err error) {
-	var (
-		request, agreed  string
-		bytes, rootBytes int64
-		holder           uuid.NullUUID
-	)
-	if err := row.Scan(&it.No, &it.BatchNo, &it.Position, &it.Name, &it.State, &it.SourceNo, &it.TargetNo, &request, &it.Content, &bytes, &it.Root,
-		&rootBytes, &agreed, &it.Detail, &it.Tries, &it.RetryAt, &holder, &it.JobNo, &it.EndedAt); err != nil {
-		return it, err
-	}
-	it.Bytes, it.RootBytes, it.Holder = uint64(bytes), uint64(rootBytes), holder.UUID
-	if err = store.FromJSON(request, &it.Request); err == nil {
-		err = store.FromJSON(agreed, &it.Agreed)
-	}
+	var holder uuid.NullUUID
+	err = row.Scan(&it.No, &it.BatchNo, &it.Position, &it.Name, &it.State, &it.SourceNo, &it.TargetNo, store.JSON(&it.Request), &it.Content, &it.Bytes,
+		&it.Root, &it.RootBytes, store.JSON(&it.Agreed), &it.Detail, &it.Tries, &it.RetryAt, &holder, &it.JobNo, &it.EndedAt)
+	it.Holder = holder.UUID
 	return it, err
 }
 
@@ -61,36 +52,20 @@ func dueItems(tx store.Reader, batchNo int64, l lane, limit int) ([]Item, error)
 
 // insertItem puts an item at the end of its batch.
 func insertItem(tx *store.Tx, it *Item) error {
-	request, err := store.JSONText(it.Request)
-	if err != nil {
-		return err
-	}
-	agreed, err := store.JSONText(it.Agreed)
-	if err != nil {
-		return err
-	}
 	res, err := tx.Exec(`INSERT INTO archive_batch_items (batch_no, position, name, state, source_daemon_no, target_daemon_no, operation, request,
 			content, bytes, root_id, root_bytes, agreed, detail, ended_at)
 		VALUES (?1, (SELECT coalesce(max(position), 0) + 1 FROM archive_batch_items WHERE batch_no = ?1), ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14)`,
-		it.BatchNo, it.Name, string(it.State), it.SourceNo, it.TargetNo, int32(it.Request.Operation), request, it.Content, int64(it.Bytes), it.Root,
-		int64(it.RootBytes), agreed, it.Detail, it.EndedAt)
+		it.BatchNo, it.Name, string(it.State), it.SourceNo, it.TargetNo, int32(it.Request.Operation), store.JSON(it.Request), it.Content, int64(it.Bytes), it.Root,
+		int64(it.RootBytes), store.JSON(it.Agreed), it.Detail, it.EndedAt)
 	it.No = res.LastInsertID()
 	return err
 }
 
 // updateItem writes an item if it is still in the state from, and reports whether it was.
 func updateItem(tx *store.Tx, it *Item, from ItemState) (bool, error) {
-	request, err := store.JSONText(it.Request)
-	if err != nil {
-		return false, err
-	}
-	agreed, err := store.JSONText(it.Agreed)
-	if err != nil {
-		return false, err
-	}
 	res, err := tx.Exec(`UPDATE archive_batch_items SET name = ?, state = ?, operation = ?, request = ?, bytes = ?, root_id = ?, root_bytes = ?, agreed = ?, detail = ?,
 			tries = ?, retry_at = ?, holder_id = ?, job_no = ?, ended_at = ?, content = ? WHERE item_no = ? AND state = ?`,
-		it.Name, string(it.State), int32(it.Request.Operation), request, int64(it.Bytes), it.Root, int64(it.RootBytes), agreed, it.Detail, it.Tries, it.RetryAt,
+		it.Name, string(it.State), int32(it.Request.Operation), store.JSON(it.Request), int64(it.Bytes), it.Root, int64(it.RootBytes), store.JSON(it.Agreed), it.Detail, it.Tries, it.RetryAt,
 		store.IDOrNull(it.Holder), store.OrNull(it.JobNo), it.EndedAt, it.Content, it.No, string(from))
 	return res.RowsAffected() > 0, err
 }

@@ -10,7 +10,6 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/control/preflight"
 	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
@@ -57,7 +56,7 @@ func (w *Wish) complete() error {
 	case evictJob:
 		one.Target, one.Parent = cmp.Or(one.Target, uuid.Max), uuid.Max
 	}
-	return preflight.Valid(one)
+	return one.Validate()
 }
 
 // machines finds the daemons; target is nil when none is named.

@@ -231,9 +231,9 @@ func (p *previewer) check(ctx context.Context, it *Item) ([]preflight.GroupMembe
 	}
 	v, err := p.try(ctx, it)
 	if err == nil && req.EvictAfter && preflight.NothingToCarry(v.Error) && basis != uuid.Nil { // the second half of a move is left
-		*req = job.Request{Operation: evictJob, Source: req.Source, Target: req.Target, ResourceID: req.ResourceID, Policies: req.Policies,
-			Parent: basis, MaxVerifyAge: req.MaxVerifyAge, AllowLibraryLinks: req.AllowLibraryLinks, AllowAttributeLoss: req.AllowAttributeLoss,
-			LeaveOut: req.LeaveOut, Origin: req.Origin}
+		leaveOut := req.LeaveOut
+		*req = req.Eviction(basis)
+		req.LeaveOut = leaveOut
 		v, err = p.try(ctx, it)
 	}
 	now, changes := p.o.Clock.Now(), v.Summary.Refresh

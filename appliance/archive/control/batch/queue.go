@@ -255,7 +255,7 @@ func (q *Queue) settle(ctx context.Context) error {
 	if err := q.o.Store.View(ctx, func(tx store.Reader) error {
 		running, err := runningItems(tx)
 		for _, it := range running {
-			j, err := selectJob(tx, it.JobNo)
+			j, err := job.ByNo(tx, it.JobNo)
 			if err != nil {
 				return err
 			}
@@ -287,25 +287,25 @@ func (q *Queue) settle(ctx context.Context) error {
 }
 
 // follow brings a running item up to its job, and reports whether that changed it.
-func (it *Item) follow(j jobFacts, now time.Time) bool {
+func (it *Item) follow(j job.Job, now time.Time) bool {
 	switch {
-	case j.state == pb.JobState_JOB_STATE_FAILED:
-		it.end(Failed, j.detail, now)
-		if it.Request.EvictAfter && j.operation == evictJob {
-			it.Detail = "copied, but the source was not evicted: " + j.detail
+	case j.State == pb.JobState_JOB_STATE_FAILED:
+		it.end(Failed, j.Why(), now)
+		if it.Request.EvictAfter && j.Operation == evictJob {
+			it.Detail = "copied, but the source was not evicted: " + j.Why()
 		}
-	case j.state == pb.JobState_JOB_STATE_CANCELLED:
+	case j.State == pb.JobState_JOB_STATE_CANCELLED:
 		it.end(Cancelled, "a user cancelled its job", now)
-	case j.state == pb.JobState_JOB_STATE_COMPLETED && it.Request.EvictAfter && j.operation == transferJob:
+	case j.State == pb.JobState_JOB_STATE_COMPLETED && it.Request.EvictAfter && j.Operation == transferJob:
 		switch {
-		case j.followUp != 0:
-			it.JobNo = j.followUp
-		case j.intent == decide.Stopped:
+		case j.EvictNo != 0:
+			it.JobNo = j.EvictNo
+		case j.Intent == decide.Stopped:
 			it.end(Cancelled, "it is copied; the move was cancelled, so the source was not evicted", now)
 		default:
 			it.end(Failed, "a user marked its transfer as completed, so the source was not evicted", now)
 		}
-	case j.state == pb.JobState_JOB_STATE_COMPLETED, j.operation == evictJob && j.committed && j.wait == pb.WaitReason_WAIT_REASON_RETENTION:
+	case j.State == pb.JobState_JOB_STATE_COMPLETED, j.Operation == evictJob && j.Committed && j.Wait == pb.WaitReason_WAIT_REASON_RETENTION:
 		it.end(Done, "", now)
 	default:
 		return false

@@ -15,6 +15,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/input"
 	"signalbox/appliance/term"
@@ -153,13 +154,13 @@ func (v *viewer) item(b *Batch, it Item) (ItemView, error) {
 	if it.JobNo == 0 {
 		return out, nil
 	}
-	j, err := selectJob(v.tx, it.JobNo)
-	if out.Job = j.id; it.State == Running {
-		out.Why = "its " + archive.Word(j.operation) + " is in state " + archive.Word(j.state)
-		if j.state == pb.JobState_JOB_STATE_WAITING {
-			out.Why = "its " + archive.Word(j.operation) + " waits: " + strings.ReplaceAll(archive.Word(j.wait), "_", " ")
+	j, err := job.ByNo(v.tx, it.JobNo)
+	if out.Job = j.ID; it.State == Running {
+		out.Why = "its " + archive.Word(j.Operation) + " is in state " + archive.Word(j.State)
+		if j.State == pb.JobState_JOB_STATE_WAITING {
+			out.Why = "its " + archive.Word(j.Operation) + " waits: " + strings.ReplaceAll(archive.Word(j.Wait), "_", " ")
 		}
-		if j.state == pb.JobState_JOB_STATE_PENDING {
+		if j.State == pb.JobState_JOB_STATE_PENDING {
 			out.Why = "it is copied; its evict starts when the pause ends"
 			if wait, err := awaitsGroup(v.tx, &it); err != nil {
 				return out, err
@@ -167,8 +168,8 @@ func (v *viewer) item(b *Batch, it Item) (ItemView, error) {
 				out.Why = "it is copied; the source stays: " + wait.why
 			}
 		}
-		if j.detail != "" && (j.state == pb.JobState_JOB_STATE_WAITING || j.state == pb.JobState_JOB_STATE_MANUAL) {
-			out.Why += "; " + j.detail
+		if j.Why() != "" && (j.State == pb.JobState_JOB_STATE_WAITING || j.State == pb.JobState_JOB_STATE_MANUAL) {
+			out.Why += "; " + j.Why()
 		}
 	}
 	return out, err

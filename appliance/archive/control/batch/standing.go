@@ -24,6 +24,11 @@ func ResetStanding(tx *store.Tx, batchNo int64, title, hours string) error {
 	return changeStanding(tx, batchNo, func(b *Batch) { b.Title, b.Hours = title, hours })
 }
 
+// RunAs has a policy's next jobs made in the name of the principal, as those of a batch are in the name of whoever started it.
+func RunAs(tx *store.Tx, batchNo int64, by string) error {
+	return changeStanding(tx, batchNo, func(b *Batch) { b.StartedBy = by })
+}
+
 // EndStanding ends the batch of a policy that is removed.
 func EndStanding(tx *store.Tx, batchNo int64) error {
 	return changeStanding(tx, batchNo, func(b *Batch) { b.State, b.EndedAt = Withdrawn, tx.Now() })

@@ -52,7 +52,7 @@ func (q *Queue) RenewRetention(tx *store.Tx, policy uuid.UUID) error {
 
 // Hold says what keeps an evict of the queue from starting or from purging: a pause, or the rest of its group.
 func Hold(tx store.Reader, j *job.Job) (job.Hold, error) {
-	id := j.Asked().Origin.Batch
+	id := j.Request.Origin.Batch
 	if id == uuid.Nil {
 		return job.Hold{}, nil
 	}

@@ -1,7 +1,6 @@
 package copies
 
 import (
-	"path"
 	"time"
 
 	"signalbox/store"
@@ -61,19 +60,4 @@ func noteWholeJob(tx *store.Tx, p place, j *proven) error {
 	return exec(tx, `UPDATE archive_copies SET whole_at = ? WHERE daemon_no = ? AND resource_id = ?
 		AND (? OR EXISTS (SELECT 1 FROM archive_previews WHERE job_no = ? AND summary ->> 'reads_all'))`,
 		j.verifiedAt, p.daemonNo, p.resource, !j.def.GetBaseline().GetBackendHasResource() && j.def.GetTree() != nil, j.no)
-}
-
-// OtherOrigin names the folder from which a job has made a copy, unless that is the given source or is no longer listed.
-func OtherOrigin(tx store.Reader, daemonNo int64, copyID string, sourceNo int64, sourceID string) (name string, err error) {
-	var summary []byte
-	found, err := store.Found(tx.QueryRow(`SELECT d.name, r.summary FROM archive_copies c
-		CROSS JOIN daemon_resources r ON r.daemon_no = c.origin_daemon_no AND r.resource_id = c.origin_resource
-		CROSS JOIN daemons d ON d.daemon_no = r.daemon_no
-		WHERE c.daemon_no = ? AND c.resource_id = ? AND (r.daemon_no, r.resource_id) <> (?, ?) AND r.absent = 0`,
-		daemonNo, copyID, sourceNo, sourceID).Scan(&name, &summary))
-	if !found {
-		return "", err
-	}
-	s, err := readSummary(summary)
-	return name + ":" + path.Join(s.GetContentRootId(), placeInRoot(s)), err
 }

@@ -12,10 +12,11 @@ import (
 // CommandAcked implements command.Handler: it is called in the queue's transaction with the first answer to a command of a
 // job, however late it comes (archive 2.6, 3.4).
 func (e *Engine) CommandAcked(tx *store.Tx, link archive.Link, row command.Row, ack *pb.CommandAck) error {
-	jt, err := e.ofCommand(tx, row)
-	if err != nil {
-		return err
-	}
+	return e.ofCommand(tx, row, func(jt *jobTx) error { return jt.acked(row, ack) })
+}
+
+func (jt *jobTx) acked(row command.Row, ack *pb.CommandAck) (err error) {
+	tx := jt.tx
 	ev := decide.Acked{ID: row.ID, Status: pb.AckStatus_ACK_STATUS_ACCEPTED}
 	event, words := EntryAcked, row.Kind.String()+" was accepted"
 	detail := map[string]any{"command": row.Kind.String()}
@@ -41,10 +42,8 @@ func (e *Engine) CommandAcked(tx *store.Tx, link archive.Link, row command.Row, 
 		return err
 	}
 	c := cause{what: words, detail: ack.GetError(), from: row}
-	if ack.GetCursor() != nil {
-		if c.k, err = cursorOf(ack.GetCursor()); err != nil {
-			return err
-		}
+	if c.k, err = cursorOf(ack.GetCursor()); err != nil {
+		return err
 	}
 	if row.State == command.Rejected {
 		ev.Cursor = c.k
@@ -64,7 +63,7 @@ func (e *Engine) CommandAcked(tx *store.Tx, link archive.Link, row command.Row, 
 	}
 	if row.Kind == archive.RequestJobSnapshot && row.State == command.Accepted && jt.row.State == stateWaiting &&
 		jt.row.Wait == waitReconcile {
-		jt.row.RetryAt = tx.Now().Add(e.o.SnapshotWait)
+		jt.row.RetryAt = tx.Now().Add(snapshotWait)
 		if err := updateJob(tx, &jt.row); err != nil {
 			return err
 		}
@@ -73,11 +72,8 @@ func (e *Engine) CommandAcked(tx *store.Tx, link archive.Link, row command.Row, 
 		(p.ConfirmedRevision < int64(row.ExpectedRevision) || p.ConfirmedSequence < int64(row.ExpectedSequence)) {
 		p.ConfirmedRevision = max(p.ConfirmedRevision, int64(row.ExpectedRevision))
 		p.ConfirmedSequence = max(p.ConfirmedSequence, int64(row.ExpectedSequence))
-		if err := updateParticipant(tx, p); err != nil {
-			return err
-		}
+		return updateParticipant(tx, p)
 	}
-	jt.done()
 	return nil
 }
 
@@ -112,35 +108,24 @@ func (jt *jobTx) unanswer(row command.Row) {
 	}
 }
 
-// ofCommand loads the job of a command.
-func (e *Engine) ofCommand(tx *store.Tx, row command.Row) (*jobTx, error) {
-	j, err := jobByNo(tx, row.JobNo)
-	if err != nil {
-		return nil, err
-	}
-	jt, err := e.load(tx, j)
-	if err == nil && jt.at(row.Daemon.No) == nil {
-		err = fault.New(fault.Internal, "command %s is for a daemon that has no part in job %s", row.ID, j.ID)
-	}
-	return jt, err
+// ofCommand runs a decision about the job of a command.
+func (e *Engine) ofCommand(tx *store.Tx, row command.Row, decide func(*jobTx) error) error {
+	return e.with(tx, row.JobNo, func(jt *jobTx) error {
+		if jt.at(row.Daemon.No) == nil {
+			return fault.New(fault.Internal, "command %s is for a daemon that has no part in job %s", row.ID, jt.row.ID)
+		}
+		return decide(jt)
+	})
 }
 
 // CommandExhausted implements command.Handler: the attempts are used up, and the job waits for the answer or for a person.
 func (e *Engine) CommandExhausted(tx *store.Tx, row command.Row) error {
-	jt, err := e.ofCommand(tx, row)
-	if err != nil {
-		return err
-	}
-	if err := jt.entry(EntryExhausted, row.Daemon.No, row.No, map[string]any{"command": row.Kind.String(),
-		"attempts": row.Attempts}); err != nil {
-		return err
-	}
-	c := cause{what: row.Kind.String() + " got no response, and has no attempts left", from: row}
-	if err := jt.advance(decide.Exhausted{ID: row.ID}, c); err != nil {
-		return err
-	}
-	jt.done()
-	return nil
+	return e.ofCommand(tx, row, func(jt *jobTx) error {
+		if err := jt.entry(EntryExhausted, row.Daemon.No, row.No, map[string]any{"command": row.Kind.String(), "attempts": row.Attempts}); err != nil {
+			return err
+		}
+		return jt.advance(decide.Exhausted{ID: row.ID}, cause{what: row.Kind.String() + " got no response, and has no attempts left", from: row})
+	})
 }
 
 // decideAgain makes a new decision of archive 4.2 with the cursor that came with the message, or the one reported last.
@@ -167,9 +152,9 @@ func (jt *jobTx) reconciled(in decide.Input, what string) error {
 // decided writes a decision of archive 4.2.
 func (jt *jobTx) decided(out decide.Outcome, in decide.Input, what string) error {
 	e, row := jt.e, string(out.Row)
-	jt.tx.AfterCommit(func() { e.observer.Decided(row) })
+	jt.tx.AfterCommit(func() { e.o.Observer.Decided(row) })
 	was := jt.row
-	if err := jt.apply(out, cause{what: what, input: &in}); err != nil {
+	if err := jt.apply(out, cause{what: what}); err != nil {
 		return err
 	}
 	p := jt.part(in.Role)

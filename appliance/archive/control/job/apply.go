@@ -1,6 +1,7 @@
 package job
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -13,7 +14,6 @@ import (
 	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/archive/control/decide"
 	"signalbox/appliance/kit/fault"
-	"signalbox/appliance/kit/loop"
 	"signalbox/store"
 )
 
@@ -23,7 +23,6 @@ type cause struct {
 	detail *pb.ErrorDetail // the error that came with it, if any
 	event  *pb.JobEvent    // the accepted event
 	from   command.Row     // the command that the event or acknowledgement belongs to
-	input  *decide.Input   // of a decision of archive 4.2
 	k      *decide.Cursor  // that came with the message
 	def    *pb.JobDefinition
 	by     By     // for decisions of a person
@@ -34,12 +33,7 @@ type cause struct {
 // apply writes an outcome: the rows, then its actions in their order, then what they ask to be decided at once.
 func (jt *jobTx) apply(out decide.Outcome, c cause) error {
 	before, was := slices.Clone(jt.parts), jt.row
-	for i := range before {
-		before[i].Reported = slices.Clone(before[i].Reported)
-	}
-	if err := jt.take(out.Job, c); err != nil {
-		return err
-	}
+	jt.take(out.Job, c)
 	if has[decide.MakePlaceholder](out.Actions) {
 		if err := jt.makePlaceholder(); err != nil {
 			return err
@@ -93,7 +87,7 @@ func has[A decide.Action](actions []decide.Action) bool {
 }
 
 // take copies the decided job into the rows.
-func (jt *jobTx) take(v decide.Job, c cause) error {
+func (jt *jobTx) take(v decide.Job, c cause) {
 	j := &jt.row
 	j.Operation, j.Placeholder, j.Digest = v.Operation, v.Placeholder, v.Definition
 	j.State, j.Kept, j.Wait, j.Outcome = v.State, v.Kept, v.Wait, v.Outcome
@@ -104,16 +98,10 @@ func (jt *jobTx) take(v decide.Job, c cause) error {
 	switch {
 	case v.Code == codeNone:
 		j.Error = nil
-	case v.Code != jt.view.Code || len(j.Error) == 0 || c.detail.GetCode() == v.Code:
-		detail := c.detail
-		if detail.GetCode() != v.Code {
-			detail = &pb.ErrorDetail{Code: v.Code, Retryable: archive.Retryable(v.Code), Message: explainCode(v.Code)}
-		}
-		raw, err := marshal(detail)
-		if err != nil {
-			return err
-		}
-		j.Error = raw
+	case c.detail.GetCode() == v.Code:
+		j.Error = c.detail
+	case v.Code != jt.view.Code || j.Error == nil:
+		j.Error = failure(v.Code, explainCode(v.Code))
 	}
 	for _, role := range roles {
 		d := v.Party(role)
@@ -131,27 +119,12 @@ func (jt *jobTx) take(v decide.Job, c cause) error {
 		if c.event != nil && p.DaemonNo == c.from.Daemon.No { // what its acknowledgement will tell
 			p.ConfirmedRevision, p.ConfirmedSequence = j.Revision, j.Sequence
 		}
-		if err := p.report(d.Reported, jt.tx.Now()); err != nil {
-			return err
+		if d.Reported == nil {
+			p.Reported = nil
+		} else if m := d.Reported.Message(); !proto.Equal(m, p.Reported) {
+			p.Reported, p.ReportedAt = m, jt.tx.Now()
 		}
 	}
-	return nil
-}
-
-// report stores the cursor that the daemon sent last.
-func (p *Participant) report(k *decide.Cursor, now time.Time) error {
-	if k == nil {
-		p.Reported = nil
-		return nil
-	}
-	raw, err := marshal(k.Message())
-	if err != nil {
-		return err
-	}
-	if !slices.Equal(raw, p.Reported) {
-		p.Reported, p.ReportedAt = raw, now
-	}
-	return nil
 }
 
 // timeOf sets the columns that follow from a change of state.
@@ -179,35 +152,28 @@ func (jt *jobTx) timeOf(was Job, c cause) error {
 	if was.State == stateWaiting && was.Wait == j.Wait && was.Failures == j.Failures {
 		return nil
 	}
-	j.RetryAt, j.WaitDetail = time.Time{}, waitText(c.detail)
+	j.RetryAt, j.WaitDetail = time.Time{}, c.detail.GetMessage()
 	switch j.Wait {
 	case waitBackoff, waitBackend, waitRoute:
-		pause := jt.e.delay(j.Failures, jt.e.o.RetryCap)
+		pause := retryPause.Delay(j.Failures - 1)
 		if jt.view.AwaitsTargetCheck() { // looks at the tree are not counted: the pause grows with the time
-			pause = max(pause, min(now.Sub(jt.row.RetainUntil)/2, jt.e.o.RetryCap))
+			pause = max(pause, min(now.Sub(jt.row.RetainUntil)/2, retryPause.Cap))
 		}
 		j.RetryAt = now.Add(max(pause, c.detail.GetRetryAfter().AsDuration()))
 	case waitSpace:
-		j.RetryAt = now.Add(max(jt.e.o.SpaceEvery, jt.e.delay(max(j.Attempt, j.Failures), jt.e.o.SpaceCap)))
+		j.RetryAt = now.Add(spacePause.Delay(max(j.Attempt, j.Failures) - 1))
 	case waitRetention:
 		j.RetryAt = j.RetainUntil
 	}
-	if j.State == stateWaiting && !j.RetainUntil.IsZero() { // an eviction lends its reservations from now on
+	if !j.RetainUntil.IsZero() { // an eviction lends its reservations from now on
 		return jt.wakeWaiting()
 	}
 	return nil
 }
 
-// delay is how long a job waits after so many failures in a row: doubling up to the longest, without chance.
-func (e *Engine) delay(failures int, longest time.Duration) time.Duration {
-	return loop.Backoff{Initial: e.o.RetryFirst, Cap: longest}.Delay(failures - 1)
-}
-
-func waitText(d *pb.ErrorDetail) string { return d.GetMessage() }
-
 // act writes one action.
 func (jt *jobTx) act(a decide.Action, c cause) error {
-	q := jt.e.commands
+	q := jt.e.o.Commands
 	switch a := a.(type) {
 	case decide.Acknowledge:
 		return jt.onCommand(a.ID, EntryAcked, "found in the daemon's cursor", q.MarkAccepted)
@@ -235,7 +201,7 @@ func (jt *jobTx) act(a decide.Action, c cause) error {
 		return jt.execute(a)
 	case decide.Cancel:
 		return jt.enqueue(a.Role, a.Expected, jt.row.Digest, &pb.Command{Operation: &pb.Command_CancelJob{CancelJob: &pb.CancelJobCommand{
-			Reason: archive.Clip(jt.cancelReason(c), 512), Cleanup: a.Cleanup}}})
+			Reason: archive.Clip(cmp.Or(c.reason, jt.row.Error.GetMessage(), "cancelled"), 512), Cleanup: a.Cleanup}}})
 	case decide.Close:
 		return jt.enqueue(a.Role, a.Expected, jt.row.Digest, &pb.Command{Operation: &pb.Command_CloseJob{CloseJob: &pb.CloseJob{
 			FinalState: a.Final, DiscardJobFiles: a.Discard}}})
@@ -319,7 +285,7 @@ func (jt *jobTx) park(id uuid.UUID) error {
 
 func (jt *jobTx) assign(role pb.ParticipantRole) error {
 	return jt.enqueue(role, decide.Position{}, jt.row.Digest, &pb.Command{Operation: &pb.Command_AssignJob{AssignJob: &pb.AssignJob{
-		Definition: proto.CloneOf(jt.def), Role: role, DefinitionSha256: jt.row.Digest}}})
+		Definition: proto.CloneOf(jt.row.Definition), Role: role, DefinitionSha256: jt.row.Digest}}})
 }
 
 func (jt *jobTx) execute(a decide.Execute) error {
@@ -331,7 +297,7 @@ func (jt *jobTx) execute(a decide.Execute) error {
 	if notBefore.IsZero() {
 		notBefore = jt.tx.Now()
 	}
-	step, err := executeStep(jt.def, a.Step, a.Attempt, proofs, notBefore)
+	step, err := executeStep(jt.row.Definition, a.Step, a.Attempt, proofs, notBefore)
 	if err != nil {
 		return err
 	}
@@ -344,31 +310,17 @@ func (jt *jobTx) execute(a decide.Execute) error {
 		verify.Start = jt.view.StartsCopy
 	}
 	if restore := step.GetRestore(); restore != nil { // The target is not asked, because a restore must work without it.
-		seeders, err := Seeders(jt.tx, jt.def.GetSource().GetResourceId())
+		seeders, err := Seeders(jt.tx, jt.row.Definition.GetSource().GetResourceId())
 		if err != nil {
 			return err
 		}
 		delete(seeders, jt.row.SourceNo)
-		restore.CopySeeds = len(seeders) > 0 || jt.def.GetEviction().GetStartCopy()
+		restore.CopySeeds = len(seeders) > 0 || jt.row.Definition.GetEviction().GetStartCopy()
 	}
 	return jt.enqueue(a.Role, a.Expected, jt.row.Digest, &pb.Command{Operation: &pb.Command_ExecuteStep{ExecuteStep: step}})
 }
 
-func (jt *jobTx) proofs() (map[pb.JobStep]proof, error) {
-	rows, err := selectProofs(jt.rtx, jt.row.No)
-	if err != nil {
-		return nil, err
-	}
-	out := map[pb.JobStep]proof{}
-	for _, r := range rows {
-		e, err := parse(r.Evidence, &pb.StepEvidence{})
-		if err != nil {
-			return nil, err
-		}
-		out[r.Step] = proof{evidence: e, digest: r.SHA256, at: r.At}
-	}
-	return out, nil
-}
+func (jt *jobTx) proofs() (map[pb.JobStep]Proof, error) { return selectProofs(jt.rtx, jt.row.No) }
 
 func (jt *jobTx) reconcile(a decide.Reconcile) error {
 	m := &pb.ReconcileJobCommand{Authoritative: a.Authoritative.Message(), Disposition: a.Disposition}
@@ -376,10 +328,10 @@ func (jt *jobTx) reconcile(a decide.Reconcile) error {
 		m.RetireCommandIds = append(m.RetireCommandIds, id.String())
 	}
 	if a.Code != codeNone {
-		m.Reason = &pb.ErrorDetail{Code: a.Code, Retryable: archive.Retryable(a.Code), Message: explainCode(a.Code)}
+		m.Reason = failure(a.Code, explainCode(a.Code))
 	}
 	if a.Disposition == pb.ReconcileDisposition_RECONCILE_DISPOSITION_RESTORE_DEFINITION {
-		m.Definition = proto.CloneOf(jt.def)
+		m.Definition = proto.CloneOf(jt.row.Definition)
 	}
 	return jt.enqueue(a.Role, a.Expected, a.Definition, &pb.Command{Operation: &pb.Command_ReconcileJob{ReconcileJob: m}})
 }
@@ -395,7 +347,7 @@ func (jt *jobTx) enqueue(role pb.ParticipantRole, at decide.Position, digest str
 		m.Precondition = &pb.CommandPrecondition{ExpectedRevision: at.Revision, ExpectedLastEventSequence: at.Sequence,
 			DefinitionSha256: digest}
 	}
-	row, err := jt.e.commands.Enqueue(jt.tx, command.New{Daemon: archive.DaemonRef{No: p.DaemonNo, ID: jt.peers[p.DaemonNo].ID},
+	row, err := jt.e.o.Commands.Enqueue(jt.tx, command.New{Daemon: archive.DaemonRef{No: p.DaemonNo, ID: jt.peers[p.DaemonNo].ID},
 		JobNo: jt.row.No, Command: m})
 	if err != nil {
 		return err
@@ -411,30 +363,13 @@ func (jt *jobTx) enqueue(role pb.ParticipantRole, at decide.Position, digest str
 	return jt.entry(EntryCommand, p.DaemonNo, row.No, detail)
 }
 
-// cancelReason is what the daemon's operator may read.
-func (jt *jobTx) cancelReason(c cause) string {
-	switch {
-	case c.reason != "":
-		return c.reason
-	case len(jt.row.Error) > 0:
-		if d, err := parse(jt.row.Error, &pb.ErrorDetail{}); err == nil {
-			return d.GetMessage()
-		}
-	}
-	return "cancelled"
-}
-
 // storeDefinition gives the draft its identity and makes it the job's.
 func (jt *jobTx) storeDefinition(def *pb.JobDefinition) error {
 	if def == nil {
 		return fault.New(fault.Internal, "a definition is to be stored and there is none")
 	}
-	raw, err := marshal(def)
-	if err != nil {
-		return err
-	}
-	jt.row.Definition, jt.row.Digest, jt.def = raw, archive.DefinitionDigest(def), def
-	return nil
+	jt.row.Definition, jt.row.Digest = def, archive.DefinitionDigest(def)
+	return putDefinition(jt.tx, &jt.row)
 }
 
 // withIdentity completes a draft.
@@ -449,15 +384,11 @@ func (jt *jobTx) storeEvidence(step pb.JobStep, c cause) error {
 	if e == nil {
 		return fault.New(fault.Internal, "evidence of %s is to be stored and there is none", stepText(step))
 	}
-	raw, err := marshal(e)
-	if err != nil {
+	p := Proof{CommandNo: c.from.No, SHA256: archive.EvidenceDigest(e), Message: e, At: jt.tx.Now()}
+	if err := putProof(jt.tx, jt.row.No, step, &p); err != nil {
 		return err
 	}
-	p := Proof{JobNo: jt.row.No, Step: step, CommandNo: c.from.No, SHA256: archive.EvidenceDigest(e), Evidence: raw, At: jt.tx.Now()}
-	if err := putProof(jt.tx, &p); err != nil {
-		return err
-	}
-	if told := jt.e.onEvidence; told != nil {
+	if told := jt.e.o.OnEvidence; told != nil {
 		if err := told(jt.tx, jt.row.No, step); err != nil {
 			return err
 		}
@@ -480,7 +411,7 @@ func (jt *jobTx) alert(a decide.Alert, c cause) error {
 	if a.Kind == archive.AlertLastCopy {
 		return jt.alertLastCopy(words)
 	}
-	return jt.e.daemons.RaiseAlert(jt.tx, a.Kind, daemonNo, jt.row.No, words)
+	return jt.e.o.Daemons.RaiseAlert(jt.tx, a.Kind, daemonNo, jt.row.No, words)
 }
 
 // advance moves the job by an event of the state machine (archive 3.4). Conflict: the job's state does not take it.

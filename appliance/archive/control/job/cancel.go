@@ -38,14 +38,13 @@ func (jt *jobTx) cancelChained(c cause) error {
 	if err := updateJob(jt.tx, &jt.row); err != nil {
 		return err
 	}
-	jt.done()
 	c.what = "its move was cancelled"
-	return jt.e.keepSource(jt.tx, evict, c)
+	return jt.e.keepSource(jt.tx, evict.No, c)
 }
 
 // stoppableEvict returns the evict of a move. Conflict says why a cancel would change nothing about it.
 func (jt *jobTx) stoppableEvict() (Job, error) {
-	evict, err := jobByNo(jt.rtx, jt.row.EvictNo)
+	evict, err := ByNo(jt.rtx, jt.row.EvictNo)
 	switch {
 	case err != nil:
 	case evict.State == stateCompleted:
@@ -60,30 +59,22 @@ func (jt *jobTx) stoppableEvict() (Job, error) {
 	return evict, err
 }
 
-func (e *Engine) keepSource(tx *store.Tx, row Job, c cause) error {
-	jt, err := e.load(tx, row)
-	if err != nil {
-		return err
-	}
-	if err := jt.advance(decide.KeepSource{}, c); err != nil {
-		return err
-	}
-	jt.done()
-	return nil
+func (e *Engine) keepSource(tx *store.Tx, jobNo int64, c cause) error {
+	return e.with(tx, jobNo, func(jt *jobTx) error { return jt.advance(decide.KeepSource{}, c) })
 }
 
 // KeepSource is for a batch or policy that is stopped: a move finishes its copy and gets no evict, and an evict is cancelled. It
 // reports false for a job that evicts nothing, or whose source is in the trash already. why is a phrase for the job's story.
 func (e *Engine) KeepSource(tx *store.Tx, jobNo int64, why string) (bool, error) {
-	row, err := jobByNo(tx, jobNo)
+	row, err := ByNo(tx, jobNo)
 	if err == nil && row.EvictNo != 0 {
-		row, err = jobByNo(tx, row.EvictNo)
+		row, err = ByNo(tx, row.EvictNo)
 	}
-	evicts := row.Asked().EvictAfter || row.Operation == pb.JobOperation_JOB_OPERATION_EVICT && !row.Committed
+	evicts := row.Request.EvictAfter || row.Operation == pb.JobOperation_JOB_OPERATION_EVICT && !row.Committed
 	if err != nil || !evicts || isTerminal(row.State) || row.Intent == decide.Stopped {
 		return false, err
 	}
-	return true, e.keepSource(tx, row, cause{what: why, reason: why})
+	return true, e.keepSource(tx, row.No, cause{what: why, reason: why})
 }
 
 // Hold is why the batch or policy of an evict lets it neither start nor purge. The zero value holds nothing back.
@@ -101,10 +92,10 @@ const (
 )
 
 func (jt *jobTx) heldByOrigin() (Hold, error) {
-	if jt.e.hold == nil {
+	if jt.e.o.Hold == nil {
 		return Hold{}, nil
 	}
-	h, err := jt.e.hold(jt.rtx, &jt.row)
+	h, err := jt.e.o.Hold(jt.rtx, &jt.row)
 	if h.Permanent && jt.row.Intent == decide.Confirmed {
 		h = Hold{}
 	}

@@ -1,7 +1,9 @@
 package job
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"signalbox/appliance/archive"
@@ -17,7 +19,7 @@ func (e *Engine) Event(ctx context.Context, link archive.Link, m *pb.JobEvent) (
 	var verdict decide.Verdict
 	err = e.update(ctx, "job_event", func(tx *store.Tx) error {
 		ack, verdict = nil, decide.Verdict{Ruling: decide.Drop, Reason: "unknown job"}
-		if err := e.daemons.Fence(tx, link); err != nil {
+		if err := e.o.Daemons.Fence(tx, link); err != nil {
 			return err
 		}
 		row, ok, err := jobByID(tx, idOf(m.GetJobId()))
@@ -51,15 +53,15 @@ func (e *Engine) Event(ctx context.Context, link archive.Link, m *pb.JobEvent) (
 func (e *Engine) count(v decide.Verdict, m *pb.JobEvent) {
 	switch v.Ruling {
 	case decide.Accept:
-		e.observer.Accepted(m.GetKind())
+		e.o.Observer.Accepted(m.GetKind())
 	case decide.Repeat:
-		e.observer.Repeated()
+		e.o.Observer.Repeated()
 	case decide.Aside:
-		e.observer.SetAside()
+		e.o.Observer.SetAside()
 	case decide.Drop:
-		e.observer.Dropped(v.Reason)
+		e.o.Observer.Dropped(v.Reason)
 	case decide.Refuse, decide.Clash:
-		e.observer.Refused(v.Code)
+		e.o.Observer.Refused(v.Code)
 	}
 }
 
@@ -76,25 +78,15 @@ func (jt *jobTx) arrived(link archive.Link, m *pb.JobEvent) (decide.Verdict, err
 	}
 	p := jt.at(link.Daemon.No)
 	a := decide.Arrival{Role: p.Role, Message: m, ID: idOf(m.GetEventId()), Command: idOf(m.GetCommandId())}
-	stored, ok, err := eventByID(jt.tx, a.ID)
-	if err != nil {
+	var err error
+	if a.ByID, err = selectEvent(jt.tx, `event_id = ?`, a.ID); err != nil {
 		return decide.Verdict{}, err
 	}
-	if ok {
-		if a.ByID, err = parse(stored.Message, &pb.JobEvent{}); err != nil {
-			return decide.Verdict{}, err
-		}
-	}
 	if m.GetSequence() <= uint64(jt.row.Sequence) {
-		if stored, ok, err = selectEvent(jt.tx, jt.row.No, int64(m.GetSequence())); err != nil {
+		if a.BySeq, err = selectEvent(jt.tx, `job_no = ? AND sequence = ?`, jt.row.No, int64(m.GetSequence())); err != nil {
 			return decide.Verdict{}, err
 		}
-		switch {
-		case ok:
-			if a.BySeq, err = parse(stored.Message, &pb.JobEvent{}); err != nil {
-				return decide.Verdict{}, err
-			}
-		case isProgress(m.GetKind()) && a.ByID == nil:
+		if a.BySeq == nil && a.ByID == nil && isProgress(m.GetKind()) {
 			// Its row was trimmed: only those of progress ever are, and only after they were acknowledged.
 			a.BySeq, a.ByID = m, m
 		}
@@ -113,14 +105,10 @@ func (jt *jobTx) arrived(link archive.Link, m *pb.JobEvent) (decide.Verdict, err
 	switch v.Ruling {
 	case decide.Accept:
 		return v, jt.happened(p, m)
-	case decide.Repeat:
-		return v, nil
 	case decide.Aside:
 		return v, jt.setAside(link, asides, m)
-	case decide.Refuse:
+	case decide.Refuse, decide.Clash:
 		return v, jt.refused(p, m, v)
-	case decide.Clash:
-		return v, jt.clashed(p, m, v)
 	}
 	return v, nil
 }
@@ -128,8 +116,8 @@ func (jt *jobTx) arrived(link archive.Link, m *pb.JobEvent) (decide.Verdict, err
 // readRecord adds to the view what evidence is held against. Few decisions need it, so refresh does not read it.
 func (jt *jobTx) readRecord() error {
 	proofs, err := jt.proofs()
-	jt.view.Record = decide.Record{Definition: jt.def, Staged: proofs[pb.JobStep_JOB_STEP_STAGE].evidence.GetStage(),
-		Verified: proofs[pb.JobStep_JOB_STEP_VERIFY].evidence}
+	jt.view.Record = decide.Record{Definition: jt.row.Definition, Staged: proofs[pb.JobStep_JOB_STEP_STAGE].Message.GetStage(),
+		Verified: proofs[pb.JobStep_JOB_STEP_VERIFY].Message}
 	return err
 }
 
@@ -147,12 +135,7 @@ func (jt *jobTx) happened(p *Participant, m *pb.JobEvent) error {
 	if err != nil {
 		return err
 	}
-	raw, err := marshal(m)
-	if err != nil {
-		return err
-	}
-	if err := insertEvent(jt.tx, &Stored{JobNo: jt.row.No, Sequence: int64(m.GetSequence()), EventID: idOf(m.GetEventId()),
-		DaemonNo: p.DaemonNo, CommandNo: row.No, Kind: m.GetKind(), Message: raw, At: jt.tx.Now()}); err != nil {
+	if err := insertEvent(jt.tx, p, row.No, m); err != nil {
 		return err
 	}
 	if keep := jt.e.o.KeepProgress; m.GetSequence()%uint64(max(keep/8, 1)) == 0 {
@@ -160,10 +143,7 @@ func (jt *jobTx) happened(p *Participant, m *pb.JobEvent) error {
 			return err
 		}
 	}
-	before, err := jt.progressed(m)
-	if err != nil {
-		return err
-	}
+	before := jt.progressed(m)
 	if m.GetKind() == pb.JobEventKind_JOB_EVENT_KIND_STEP_COMPLETED {
 		jt.foresee(m.GetStep())
 	}
@@ -172,7 +152,7 @@ func (jt *jobTx) happened(p *Participant, m *pb.JobEvent) error {
 			return err
 		}
 	}
-	if notify := jt.e.onFailure; notify != nil && m.GetError() != nil {
+	if notify := jt.e.o.OnFailure; notify != nil && m.GetError() != nil {
 		if err := notify(jt.tx, jt.row.No, m.GetStep(), m.GetError()); err != nil {
 			return err
 		}
@@ -192,29 +172,21 @@ func (jt *jobTx) happened(p *Participant, m *pb.JobEvent) error {
 func (jt *jobTx) foresee(step pb.JobStep) {
 	switch step {
 	case pb.JobStep_JOB_STEP_VERIFY:
-		jt.view.VerifyFresh, jt.view.StartsCopy = verifyAge(jt.def) > 0, false
+		jt.view.VerifyFresh, jt.view.StartsCopy = verifyAge(jt.row.Definition) > 0, false
 	case pb.JobStep_JOB_STEP_RELEASE:
-		jt.row.RetainUntil = jt.tx.Now().Add(retention(jt.def))
-		jt.view.RetentionOver, jt.view.StartsCopy = retention(jt.def) <= 0, jt.def.GetEviction().GetStartCopy()
+		jt.row.RetainUntil = jt.tx.Now().Add(retention(jt.row.Definition))
+		jt.view.RetentionOver, jt.view.StartsCopy = retention(jt.row.Definition) <= 0, jt.row.Definition.GetEviction().GetStartCopy()
 	}
 }
 
 // progressed keeps the counters of an event and returns those before it; the displayed overall progress never goes below
 // the completed steps.
-func (jt *jobTx) progressed(m *pb.JobEvent) (before *pb.Progress, err error) {
-	before = &pb.Progress{}
-	if len(jt.row.Progress) > 0 {
-		if before, err = parse(jt.row.Progress, before); err != nil {
-			return nil, err
-		}
-	}
-	next := m.GetProgress()
+func (jt *jobTx) progressed(m *pb.JobEvent) (before *pb.Progress) {
+	before, next := cmp.Or(jt.row.Progress, &pb.Progress{}), m.GetProgress()
 	if next == nil {
-		return before, nil
+		return before
 	}
-	if jt.row.Progress, err = marshal(next); err != nil {
-		return nil, err
-	}
+	jt.row.Progress = next
 	if archive.Moved(before, next) {
 		jt.row.MovedAt = jt.tx.Now()
 	}
@@ -223,7 +195,7 @@ func (jt *jobTx) progressed(m *pb.JobEvent) (before *pb.Progress, err error) {
 		fraction = 0 // the reading before the PURGE has ended, and the step itself is still to come
 	}
 	jt.row.Permille = int(archive.OverallPermille(jt.row.Operation, jt.row.Position, fraction))
-	return before, nil
+	return before
 }
 
 func (jt *jobTx) tellEvent(p *Participant, commandNo int64, m *pb.JobEvent) error {
@@ -235,8 +207,7 @@ func (jt *jobTx) tellEvent(p *Participant, commandNo int64, m *pb.JobEvent) erro
 		detail["committed"] = true
 	}
 	if err := m.GetError(); err != nil {
-		detail["error"] = map[string]any{"code": codeText(err.GetCode()), "retryable": err.GetRetryable(),
-			"message": err.GetMessage(), "details": err.GetDetails()}
+		detail["error"] = errorEntry(err)
 	}
 	if at := m.GetOccurredAt(); at != nil {
 		detail["daemon_time"] = at.AsTime().Format(time.RFC3339)
@@ -246,17 +217,10 @@ func (jt *jobTx) tellEvent(p *Participant, commandNo int64, m *pb.JobEvent) erro
 
 // setAside keeps an event until its command is acknowledged; a repetition takes no second row.
 func (jt *jobTx) setAside(link archive.Link, asides []Aside, m *pb.JobEvent) error {
-	for _, a := range asides {
-		if a.Sequence == int64(m.GetSequence()) {
-			return nil
-		}
+	if slices.ContainsFunc(asides, func(a Aside) bool { return a.Message.GetSequence() == m.GetSequence() }) {
+		return nil
 	}
-	raw, err := marshal(m)
-	if err != nil {
-		return err
-	}
-	return insertAside(jt.tx, &Aside{JobNo: jt.row.No, DaemonNo: link.Daemon.No, Generation: link.Generation,
-		Sequence: int64(m.GetSequence()), Message: raw})
+	return insertAside(jt.tx, jt.row.No, link, m)
 }
 
 // takeAside judges the events that waited for the acknowledgement of a command. The daemon learns of what was stored by a
@@ -280,10 +244,7 @@ func (jt *jobTx) takeAside(id [16]byte) error {
 		if a.Generation != peer.Generation {
 			continue // of a connection that is gone: the daemon sends it again
 		}
-		m, err := parse(a.Message, &pb.JobEvent{})
-		if err != nil {
-			return err
-		}
+		m := a.Message
 		link := archive.Link{Daemon: archive.DaemonRef{No: peer.No, ID: peer.ID}, Generation: peer.Generation}
 		v, err := jt.arrived(link, m)
 		if err != nil {
@@ -298,27 +259,21 @@ func (jt *jobTx) takeAside(id [16]byte) error {
 	return nil
 }
 
-// refused has the daemon reconciled after an event that breaks a rule.
+// refused has the daemon reconciled after an event that breaks a rule, and holds the job after one that contradicts the record.
 func (jt *jobTx) refused(p *Participant, m *pb.JobEvent, v decide.Verdict) error {
 	if err := jt.entry(EntryRefused, p.DaemonNo, 0, map[string]any{"event": kindText(m.GetKind()), "sequence": m.GetSequence(),
 		"command": m.GetCommandId(), "code": codeText(v.Code), "because": v.Reason}); err != nil {
 		return err
 	}
-	detail := &pb.ErrorDetail{Code: v.Code, Retryable: archive.Retryable(v.Code), Message: "an event was refused: " + v.Reason}
-	return jt.advance(decide.EventRefused{Role: p.Role, Command: idOf(m.GetCommandId()), Code: v.Code},
-		cause{what: "an event was refused: " + v.Reason, detail: detail})
-}
-
-func (jt *jobTx) clashed(p *Participant, m *pb.JobEvent, v decide.Verdict) error {
-	if err := jt.entry(EntryRefused, p.DaemonNo, 0, map[string]any{"event": kindText(m.GetKind()), "sequence": m.GetSequence(),
-		"command": m.GetCommandId(), "code": codeText(v.Code), "because": v.Reason}); err != nil {
-		return err
+	if v.Ruling == decide.Clash {
+		return jt.contradicted(p.Role, v.Code, v.Reason)
 	}
-	return jt.contradicted(p.Role, v.Code, v.Reason)
+	detail := failure(v.Code, "an event was refused: "+v.Reason)
+	return jt.advance(decide.EventRefused{Role: p.Role, Command: idOf(m.GetCommandId()), Code: v.Code},
+		cause{what: detail.Message, detail: detail})
 }
 
 // contradicted holds the job for a person.
 func (jt *jobTx) contradicted(role pb.ParticipantRole, code pb.ErrorCode, reason string) error {
-	detail := &pb.ErrorDetail{Code: code, Retryable: archive.Retryable(code), Message: reason}
-	return jt.advance(decide.ConflictSeen{Role: role, Code: code}, cause{what: reason, detail: detail})
+	return jt.advance(decide.ConflictSeen{Role: role, Code: code}, cause{what: reason, detail: failure(code, reason)})
 }

@@ -246,13 +246,12 @@ func TestStartChecksTheRequest(t *testing.T) {
 	r := newRig(t)
 	good := r.request()
 	for name, change := range map[string]func(*job.Request){
-		"source":                      func(q *job.Request) { q.Source = uuid.Nil },
-		"target":                      func(q *job.Request) { q.Target = q.Source },
-		"resource_id":                 func(q *job.Request) { q.ResourceID = strings.Repeat("x", 161) },
-		"route":                       func(q *job.Request) { q.Route = uuid.Nil },
-		"destination.content_root_id": func(q *job.Request) { q.Destination = nil },
-		"parent_job":                  func(q *job.Request) { q.Parent = uuid.New() },
-		"max_verify_age":              func(q *job.Request) { q.MaxVerifyAge = -time.Second },
+		"source":         func(q *job.Request) { q.Source = uuid.Nil },
+		"target":         func(q *job.Request) { q.Target = q.Source },
+		"resource_id":    func(q *job.Request) { q.ResourceID = strings.Repeat("x", 161) },
+		"route":          func(q *job.Request) { q.Route = uuid.Nil },
+		"parent":         func(q *job.Request) { q.Parent = uuid.New() },
+		"max_verify_age": func(q *job.Request) { q.MaxVerifyAge = -time.Second },
 		"evict_after": func(q *job.Request) {
 			q.Operation, q.Route, q.EvictAfter, q.Source = pb.JobOperation_JOB_OPERATION_ADOPT, uuid.Nil, true, q.Target
 		},

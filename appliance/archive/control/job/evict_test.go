@@ -36,7 +36,7 @@ func (r *rig) move() uuid.UUID {
 		r.t.Fatalf("%v %v", d.Definition, d.Reservations)
 	}
 	last := r.checks.calls[len(r.checks.calls)-1]
-	if last.PreviewID != uuid.Nil || last.Commit == nil || last.Parent == nil {
+	if last.PreviewNo != 0 || last.Commit == nil || last.Parent == nil {
 		r.t.Fatalf("%+v", last)
 	}
 	r.assignAll()

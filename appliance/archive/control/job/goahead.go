@@ -48,8 +48,6 @@ type goAhead struct {
 	sent    time.Time
 }
 
-func (a *acks) init() { a.m = map[int64]*owed{} }
-
 // begin starts a generation with nothing owed. A registration that was in doubt, and is not stored, had the same number.
 func (a *acks) begin(daemonNo, generation int64) {
 	a.mu.Lock()
@@ -167,17 +165,17 @@ func (e *Engine) Acks(ctx context.Context, link archive.Link) (list []*pb.JobEve
 	if e.acks.isDoubtful(link) {
 		return nil, fault.New(fault.Internal, "it is unknown whether a decision was stored: the daemon must register again")
 	}
-	now := e.clock.Now()
+	now := e.o.Clock.Now()
 	due := e.acks.due(link, now, e.o.CommandRetry)
 	if len(due) == 0 {
 		return nil, nil
 	}
 	again := map[int64]bool{}
-	err = e.st.View(ctx, func(tx store.Reader) error {
+	err = e.o.Store.View(ctx, func(tx store.Reader) error {
 		list = nil
 		for no, g := range due {
 			ahead := g.goAhead
-			row, err := jobByNo(tx, no)
+			row, err := ByNo(tx, no)
 			if err != nil {
 				return err
 			}
@@ -202,7 +200,7 @@ func (e *Engine) Acks(ctx context.Context, link archive.Link) (list []*pb.JobEve
 		return nil, err
 	}
 	e.acks.sent(link, due, again, now)
-	e.timer.poke()
+	e.wake()
 	return list, nil
 }
 

@@ -13,7 +13,7 @@ func TestGoAheadThatComesDuringALookIsKept(t *testing.T) {
 	const jobNo = 9
 	for _, earlierWasGoAhead := range []bool{false, true} {
 		var a acks
-		a.init()
+		a.m = map[int64]*owed{}
 		a.add(1, 7, jobNo, earlierWasGoAhead)
 		handed := a.due(link, now, time.Minute)
 		a.add(1, 7, jobNo, true)

@@ -1,7 +1,6 @@
 package job
 
 import (
-	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/archive/control/decide"
@@ -30,21 +29,19 @@ func (h heldJobs) Decide(tx *store.Tx, it held.Item, d held.Decision) error {
 	} else if !on {
 		return held.ErrGone
 	}
-	row, err := jobByNo(tx, it.No)
-	if err != nil {
-		return err
-	}
-	if d.Run {
-		tx.Hint(func() { h.e.hub.Wake(archive.DaemonKey(row.SourceNo)) })
-		return releaseJob(tx, row.No)
-	}
-	jt, err := h.e.load(tx, row)
-	if err != nil {
-		return err
-	}
+	return h.e.with(tx, it.No, func(jt *jobTx) error {
+		if !d.Run {
+			return jt.skip(d)
+		}
+		jt.wakes[jt.row.SourceNo] = true
+		return releaseJob(tx, it.No)
+	})
+}
+
+func (jt *jobTx) skip(d held.Decision) error {
 	var ev decide.Event = decide.OperatorCancel{}
 	var detail *pb.ErrorDetail
-	if row.Committed {
+	if jt.row.Committed {
 		ev = decide.OperatorRestore{}
 		if err := jt.mayRestore(); err != nil {
 			detail = &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_MANUAL_REQUIRED,
@@ -53,11 +50,7 @@ func (h heldJobs) Decide(tx *store.Tx, it held.Item, d held.Decision) error {
 		}
 	}
 	by := By{Principal: optional.Value(d.By.UserID), SourceIP: optional.Value(d.By.SourceIP), UserAgent: optional.Value(d.By.UserAgent)}
-	if err := jt.advance(ev, cause{what: "a user skipped it after a restore of the server", detail: detail, by: by}); err != nil {
-		return err
-	}
-	jt.done()
-	return nil
+	return jt.advance(ev, cause{what: "a user skipped it after a restore of the server", detail: detail, by: by})
 }
 
 // heldRemoval says why a step that removes content is not sent; "" if the job is not held.

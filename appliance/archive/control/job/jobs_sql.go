@@ -1,15 +1,14 @@
 package job
 
 import (
-	"cmp"
 	"encoding/json"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/google/uuid"
-	"google.golang.org/protobuf/proto"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/archive/jobsql"
@@ -24,15 +23,16 @@ const jobColumns = `job_no, id, operation, coalesce(parent_job_no, 0), coalesce(
 	intent, coalesce(evict_job_no, 0)`
 
 func scanJob(row *store.Row) (j Job, err error) {
-	err = row.Scan(&j.No, &j.ID, &j.Operation, &j.ParentNo, &j.SourceNo, &j.TargetNo, &j.RouteNo, &j.Title, &j.Request,
-		&j.Placeholder, &j.Definition, &j.Digest, &j.State, &j.Kept, &j.Wait, &j.WaitDetail, &j.RetryAt, &j.Outcome,
-		&j.Error, &j.Revision, &j.Sequence, &j.Position, &j.Attempt, &j.Failures, &j.Allowance, &j.Committed, &j.Undone,
-		&j.Progress, &j.Permille, &j.MovedAt, &j.RetainUntil, &j.Restore, &j.ByPerson, &j.CreatedBy, &j.CreatedAt, &j.StartedAt,
+	err = row.Scan(&j.No, &j.ID, &j.Operation, &j.ParentNo, &j.SourceNo, &j.TargetNo, &j.RouteNo, &j.Title, store.JSON(&j.Request),
+		&j.Placeholder, archive.Column(&j.Definition), &j.Digest, &j.State, &j.Kept, &j.Wait, &j.WaitDetail, &j.RetryAt, &j.Outcome,
+		archive.Column(&j.Error), &j.Revision, &j.Sequence, &j.Position, &j.Attempt, &j.Failures, &j.Allowance, &j.Committed, &j.Undone,
+		archive.Column(&j.Progress), &j.Permille, &j.MovedAt, &j.RetainUntil, &j.Restore, &j.ByPerson, &j.CreatedBy, &j.CreatedAt, &j.StartedAt,
 		&j.EndedAt, &j.Intent, &j.EvictNo)
 	return j, err
 }
 
-func jobByNo(tx store.Reader, no int64) (Job, error) {
+// ByNo reads a job.
+func ByNo(tx store.Reader, no int64) (Job, error) {
 	return scanJob(tx.QueryRow(`SELECT `+jobColumns+` FROM archive_jobs WHERE job_no = ?`, no))
 }
 
@@ -101,17 +101,15 @@ const sqlJobsStopped = SQLSucceeded + `SELECT id, title, operation, state, wait_
 func selectStops(tx store.Reader, since time.Time, limit int) ([]Stop, error) {
 	return store.All(tx, func(row *store.Row) (Stop, error) {
 		var (
-			j       Job
-			at      time.Time
-			failure pb.ErrorDetail
+			j  Job
+			at time.Time
 		)
-		if err := row.Scan(&j.ID, &j.Title, &j.Operation, &j.State, &j.Wait, &j.WaitDetail, &j.Error, &at, &j.SourceNo, &j.TargetNo, &j.RouteNo); err != nil {
+		if err := row.Scan(&j.ID, &j.Title, &j.Operation, &j.State, &j.Wait, &j.WaitDetail, archive.Column(&j.Error), &at, &j.SourceNo, &j.TargetNo, &j.RouteNo); err != nil {
 			return Stop{}, err
 		}
-		_ = proto.Unmarshal(j.Error, &failure) // a job whose error cannot be read is listed all the same
 		s := j.stop()
-		s.Since, s.Why = at, cmp.Or(j.WaitDetail, failure.GetMessage())
-		s.Cause, s.CannotWrite = diskCause(&failure)
+		s.Since, s.Why = at, j.Why()
+		s.Cause, s.CannotWrite = diskCause(j.Error)
 		return s, nil
 	}, sqlJobsStopped, since, int32(pb.WaitReason_WAIT_REASON_OPERATOR_HOLD), int32(pb.WaitReason_WAIT_REASON_COMMAND_UNACKED), limit, int32(waitSpace))
 }
@@ -126,7 +124,7 @@ func insertJob(tx *store.Tx, j *Job) error {
 	res, err := tx.Exec(`INSERT INTO archive_jobs (id, operation, parent_job_no, source_daemon_no, target_daemon_no, route_no,
 			title, request, placeholder, state, created_by, created_at)
 		VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`, j.ID, int32(j.Operation), store.OrNull(j.ParentNo), store.OrNull(j.SourceNo),
-		store.OrNull(j.TargetNo), store.OrNull(j.RouteNo), j.Title, j.Request, j.Placeholder, int32(j.State), j.CreatedBy, j.CreatedAt)
+		store.OrNull(j.TargetNo), store.OrNull(j.RouteNo), j.Title, store.JSON(j.Request), j.Placeholder, int32(j.State), j.CreatedBy, j.CreatedAt)
 	if err != nil {
 		return err
 	}
@@ -134,16 +132,28 @@ func insertJob(tx *store.Tx, j *Job) error {
 	return updateJob(tx, j)
 }
 
+func putDefinition(tx *store.Tx, j *Job) error {
+	_, err := tx.Exec(`UPDATE archive_jobs SET definition = ?, definition_sha256 = ? WHERE job_no = ?`, archive.Column(&j.Definition), j.Digest, j.No)
+	return err
+}
+
+// putRetryAt changes nothing else, so it also works for a job that cannot be read.
+func putRetryAt(tx *store.Tx, jobNo int64, at time.Time) error {
+	_, err := tx.Exec(`UPDATE archive_jobs SET retry_at = ? WHERE job_no = ?`, at, jobNo)
+	return err
+}
+
+// updateJob leaves out the request and the definition, which never change.
 func updateJob(tx *store.Tx, j *Job) error {
 	_, err := tx.Exec(`UPDATE archive_jobs SET source_daemon_no = ?, target_daemon_no = ?, route_no = ?, title = ?,
-			placeholder = ?, definition = ?, definition_sha256 = ?, state = ?, kept_state = ?, wait_reason = ?, wait_detail = ?,
+			placeholder = ?, definition_sha256 = ?, state = ?, kept_state = ?, wait_reason = ?, wait_detail = ?,
 			retry_at = ?, outcome = ?, error = ?, revision = ?, last_sequence = ?, plan_position = ?, step_attempt = ?,
 			step_failures = ?, step_allowance = ?, committed = ?, undone = ?, progress = ?, overall_permille = ?, moved_at = ?,
 			retain_until = ?, restore = ?, ended_by_person = ?, started_at = ?, ended_at = ?, intent = ?, evict_job_no = ?
 		WHERE job_no = ?`, store.OrNull(j.SourceNo), store.OrNull(j.TargetNo), store.OrNull(j.RouteNo), j.Title, j.Placeholder,
-		store.BytesOrNull(j.Definition), store.OrNull(j.Digest), int32(j.State), int32(j.Kept), int32(j.Wait), j.WaitDetail, j.RetryAt,
-		int32(j.Outcome), store.BytesOrNull(j.Error), j.Revision, j.Sequence, j.Position, j.Attempt, j.Failures, j.Allowance,
-		j.Committed, j.Undone, store.BytesOrNull(j.Progress), j.Permille, j.MovedAt, j.RetainUntil, int(j.Restore), j.ByPerson, j.StartedAt,
+		store.OrNull(j.Digest), int32(j.State), int32(j.Kept), int32(j.Wait), j.WaitDetail, j.RetryAt,
+		int32(j.Outcome), archive.Column(&j.Error), j.Revision, j.Sequence, j.Position, j.Attempt, j.Failures, j.Allowance,
+		j.Committed, j.Undone, archive.Column(&j.Progress), j.Permille, j.MovedAt, j.RetainUntil, int(j.Restore), j.ByPerson, j.StartedAt,
 		j.EndedAt, int(j.Intent), store.OrNull(j.EvictNo), j.No)
 	return err
 }
@@ -156,7 +166,7 @@ func selectParticipants(tx store.Reader, jobNo int64) ([]Participant, error) {
 		var epoch uuid.NullUUID
 		if err := row.Scan(&p.JobNo, &p.DaemonNo, &p.Role, &p.Revision, &p.Sequence, &p.ConfirmedRevision,
 			&p.ConfirmedSequence, &p.State, &p.Committed, &p.CommitDigest, &p.Assigned, &p.WoundDown, &p.Closed, &p.Absent, &p.Expecting, &p.Resuming, &p.Decided,
-			&p.Reported, &p.ReportedAt, &epoch); err != nil {
+			archive.Column(&p.Reported), &p.ReportedAt, &epoch); err != nil {
 			return p, err
 		}
 		p.Epoch = epoch.UUID
@@ -178,7 +188,7 @@ func updateParticipant(tx *store.Tx, p *Participant) error {
 			confirmed_sequence = ?, state = ?, committed = ?, commit_evidence_sha256 = ?, assigned = ?, wound_down = ?, closed = ?, absent = ?, expecting = ?, resuming = ?,
 			decided_generation = ?, reported = ?, reported_at = ?, state_epoch = ?
 		WHERE job_no = ? AND daemon_no = ? AND role = ?`, p.Revision, p.Sequence, p.ConfirmedRevision, p.ConfirmedSequence,
-		int32(p.State), p.Committed, p.CommitDigest, p.Assigned, p.WoundDown, p.Closed, p.Absent, p.Expecting, p.Resuming, p.Decided, store.BytesOrNull(p.Reported),
+		int32(p.State), p.Committed, p.CommitDigest, p.Assigned, p.WoundDown, p.Closed, p.Absent, p.Expecting, p.Resuming, p.Decided, archive.Column(&p.Reported),
 		p.ReportedAt, store.IDOrNull(p.Epoch), p.JobNo, p.DaemonNo, int32(p.Role))
 	return err
 }
@@ -212,17 +222,16 @@ func jobsUsing(tx store.Reader, routeNo int64) ([]int64, error) {
 }
 
 const sqlJobsWaiting = `SELECT job_no FROM archive_jobs WHERE ` + jobsql.Open + ` AND ` + jobsql.Waiting + `
-	AND wait_reason = ? AND job_no > ? ORDER BY job_no LIMIT ?`
+	AND wait_reason = ? ORDER BY job_no`
 
-// jobsWaiting returns up to limit jobs in WAITING for the reason, oldest first, after the number.
-func jobsWaiting(tx store.Reader, reason int32, after int64, limit int) ([]int64, error) {
-	return store.Column[int64](tx, sqlJobsWaiting, reason, after, limit)
+// jobsWaiting returns the jobs in WAITING for the reason, oldest first.
+func jobsWaiting(tx store.Reader, reason pb.WaitReason) ([]int64, error) {
+	return store.Column[int64](tx, sqlJobsWaiting, int32(reason))
 }
 
-// jobsIn returns up to limit jobs in the state, oldest first, after the number.
-func jobsIn(tx store.Reader, state int32, after int64, limit int) ([]int64, error) {
-	return store.Column[int64](tx, `SELECT job_no FROM archive_jobs WHERE state = ? AND job_no > ? ORDER BY job_no LIMIT ?`, state, after,
-		limit)
+// jobsInPreflight returns them oldest first.
+func jobsInPreflight(tx store.Reader) ([]int64, error) {
+	return store.Column[int64](tx, `SELECT job_no FROM archive_jobs WHERE `+jobsql.Open+` AND state = ? ORDER BY job_no`, int32(statePreflight))
 }
 
 // jobsDue returns up to limit jobs whose retry_at is at or before the time, earliest first.
@@ -243,25 +252,18 @@ func boundRetries(tx *store.Tx, latest time.Time) error {
 
 // nextRetryAt returns the earliest retry_at; zero when there is none.
 func nextRetryAt(tx store.Reader) (at time.Time, err error) {
-	var t *int64
-	err = tx.QueryRow(`SELECT min(retry_at) FROM archive_jobs WHERE ` + jobsql.Open).Scan(&t)
-	if err != nil || t == nil {
-		return at, err
-	}
-	return time.UnixMicro(*t).UTC(), nil
+	err = tx.QueryRow(`SELECT min(retry_at) FROM archive_jobs WHERE ` + jobsql.Open).Scan(&at)
+	return at, err
 }
 
 // countJobs returns how many jobs are in each state.
-func countJobs(tx store.Reader) (map[int32]int64, error) {
-	out := map[int32]int64{}
-	err := store.Each(tx, func(row *store.Row) error {
-		var state int32
+func countJobs(tx store.Reader) (map[pb.JobState]int64, error) {
+	out := map[pb.JobState]int64{}
+	return out, store.Each(tx, func(row *store.Row) error {
+		var state pb.JobState
 		var n int64
-		if err := row.Scan(&state, &n); err != nil {
-			return err
-		}
+		err := row.Scan(&state, &n)
 		out[state] = n
-		return nil
+		return err
 	}, `SELECT state, count(*) FROM archive_jobs GROUP BY state`)
-	return out, err
 }

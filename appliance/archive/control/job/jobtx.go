@@ -1,8 +1,8 @@
 package job
 
 import (
+	"context"
 	"encoding/json"
-	"reflect"
 	"slices"
 	"time"
 
@@ -26,8 +26,7 @@ type jobTx struct {
 	parts []Participant
 	cmds  []command.Row // as command.Standing reads them
 	peers map[int64]Peer
-	def   *pb.JobDefinition // nil before ASSIGNING and in a placeholder
-	hold  time.Time         // archive 4.6; zero: none
+	hold  time.Time // archive 4.6; zero: none
 	view  decide.Job
 	stale bool // the view is of before the last change: see current
 
@@ -36,7 +35,35 @@ type jobTx struct {
 	wakes   map[int64]bool // daemons to be woken
 }
 
-// load reads a job for a decision.
+// change runs a decision about a job in a transaction of its own.
+func (e *Engine) change(ctx context.Context, op string, jobNo int64, decide func(*jobTx) error) error {
+	return e.update(ctx, op, func(tx *store.Tx) error { return e.with(tx, jobNo, decide) })
+}
+
+// with runs a decision about a job in the caller's transaction.
+func (e *Engine) with(tx *store.Tx, jobNo int64, decide func(*jobTx) error) error {
+	row, err := ByNo(tx, jobNo)
+	if err != nil {
+		return err
+	}
+	jt, err := e.load(tx, row)
+	if err != nil {
+		return err
+	}
+	defer jt.done()
+	return decide(jt)
+}
+
+// withEach is with for each job that a query lists.
+func (e *Engine) withEach[K any](tx *store.Tx, list func(store.Reader, K) ([]int64, error), key K, decide func(*jobTx) error) error {
+	jobs, err := list(tx, key)
+	for i := 0; err == nil && i < len(jobs); i++ {
+		err = e.with(tx, jobs[i], decide)
+	}
+	return err
+}
+
+// load reads a job for a decision, after which done must be called.
 func (e *Engine) load(tx *store.Tx, row Job) (*jobTx, error) {
 	jt, err := e.read(tx, row)
 	if err == nil {
@@ -66,11 +93,6 @@ func (e *Engine) read(tx store.Reader, row Job) (*jobTx, error) {
 	}
 	if jt.hold, err = selectHold(tx); err != nil {
 		return nil, err
-	}
-	if row.Definition != nil {
-		if jt.def, err = e.defs.get(row.Digest, row.Definition); err != nil {
-			return nil, err
-		}
 	}
 	return jt, jt.refresh()
 }
@@ -133,19 +155,13 @@ func (jt *jobTx) refresh() (err error) {
 	}
 	j, v := &jt.row, decide.Job{}
 	v.ID, v.Operation, v.Placeholder, v.Definition = j.ID, j.Operation, j.Placeholder, j.Digest
-	v.Cleanup = jt.def.GetPolicies().GetCleanup()
+	v.Cleanup = jt.row.Definition.GetPolicies().GetCleanup()
 	v.State, v.Kept, v.Wait, v.Outcome = j.State, j.Kept, j.Wait, j.Outcome
-	if len(j.Error) > 0 {
-		detail, err := parse(j.Error, &pb.ErrorDetail{})
-		if err != nil {
-			return err
-		}
-		v.Code = detail.GetCode()
-	}
+	v.Code = j.Error.GetCode()
 	v.Position = decide.Position{Revision: uint64(j.Revision), Sequence: uint64(j.Sequence)}
 	v.Completed, v.StepAttempt, v.Failures, v.Allowance = j.Position, uint32(j.Attempt), uint32(j.Failures), uint32(j.Allowance)
 	v.Committed, v.Undone, v.EndedByPerson = j.Committed, j.Undone, j.ByPerson
-	v.Restore, v.Intent, v.Move = j.Restore, j.Intent, j.Asked().EvictAfter
+	v.Restore, v.Intent, v.Move = j.Restore, j.Intent, j.Request.EvictAfter
 	v.OldCopy = !jt.hold.IsZero()
 	if v.Carrier, err = jt.carrier(); err != nil {
 		return err
@@ -184,13 +200,13 @@ func (jt *jobTx) carrier() (pb.ParticipantRole, error) {
 // lookUp sets what does not follow from the rows of the job: whether its route is ready, and what depends on time, which is
 // of control's own clock.
 func (jt *jobTx) lookUp(v *decide.Job) error {
-	if s := v.Step(); (s == pb.JobStep_JOB_STEP_STAGE || s == pb.JobStep_JOB_STEP_TRANSFER) && jt.row.RouteNo != 0 && jt.def != nil && !isTerminal(jt.row.State) {
-		ready, _, err := jt.e.routes.Ready(jt.rtx, jt.row.RouteNo)
+	if s := v.Step(); (s == pb.JobStep_JOB_STEP_STAGE || s == pb.JobStep_JOB_STEP_TRANSFER) && jt.row.RouteNo != 0 && jt.row.Definition != nil && !isTerminal(jt.row.State) {
+		ready, _, err := jt.e.o.Routes.Ready(jt.rtx, jt.row.RouteNo)
 		if v.RouteDown = !ready; err != nil {
 			return err
 		}
 	}
-	if jt.row.Operation != pb.JobOperation_JOB_OPERATION_EVICT || jt.def == nil {
+	if jt.row.Operation != pb.JobOperation_JOB_OPERATION_EVICT || jt.row.Definition == nil {
 		return nil
 	}
 	var err error
@@ -199,22 +215,12 @@ func (jt *jobTx) lookUp(v *decide.Job) error {
 	}
 	now := jt.rtx.Now()
 	v.RetentionOver = !jt.row.RetainUntil.IsZero() && !now.Before(jt.row.RetainUntil) && jt.retentionExtension() == 0
-	verified, ok, err := selectProof(jt.rtx, jt.row.No, int32(pb.JobStep_JOB_STEP_VERIFY))
-	age := now.Sub(verified.At)
-	v.VerifyFresh = ok && age >= 0 && age < verifyAge(jt.def) // of the future: by a clock that was set back since
-	if v.Step() == pb.JobStep_JOB_STEP_PURGE && jt.doubted(verified) {
-		v.VerifyFresh = false
-	}
-	if err == nil && v.VerifyFresh {
-		var outdated bool
-		outdated, err = jt.verifyOutdated()
-		v.VerifyFresh = !outdated
-	}
-	if err == nil && jt.def.GetEviction().GetStartCopy() {
-		var released Proof
-		released, ok, err = selectProof(jt.rtx, jt.row.No, int32(pb.JobStep_JOB_STEP_RELEASE))
-		v.StartsCopy = ok && verified.CommandNo < released.CommandNo
-	}
+	proofs, err := jt.proofs()
+	verified, isVerified := proofs[pb.JobStep_JOB_STEP_VERIFY]
+	age := now.Sub(verified.At) // negative by a clock that was set back since
+	v.VerifyFresh = isVerified && age >= 0 && age < verifyAge(jt.row.Definition) && !predatesDiskReads(verified.Message.GetVerify()) &&
+		(v.Step() != pb.JobStep_JOB_STEP_PURGE || !jt.doubted(verified))
+	v.StartsCopy = jt.row.Definition.GetEviction().GetStartCopy() && verified.CommandNo < proofs[pb.JobStep_JOB_STEP_RELEASE].CommandNo
 	if err == nil && v.RetentionOver {
 		_, v.CopyLent, err = selectBorrower(jt.rtx, jt.row.No, jt.row.TargetNo)
 	}
@@ -244,15 +250,9 @@ func (jt *jobTx) party(p *Participant) (decide.Participant, error) {
 		Committed: p.Committed, CommitEvidence: p.CommitDigest, Assigned: p.Assigned,
 		Decided: p.Decided != 0 && p.Decided == peer.Generation, Absent: p.Absent, WoundDown: p.WoundDown, Closed: p.Closed,
 		Expecting: p.Expecting, Resuming: p.Resuming, Registered: jt.hold.IsZero() || !peer.RegisteredAt.Before(jt.hold)}
-	if len(p.Reported) > 0 {
-		c, err := parse(p.Reported, &pb.JobCursor{})
-		if err != nil {
-			return out, err
-		}
-		out.Reported, err = cursorOf(c)
-		return out, err
-	}
-	return out, nil
+	var err error
+	out.Reported, err = cursorOf(p.Reported)
+	return out, err
 }
 
 func (jt *jobTx) decideCommand(c command.Row) (decide.Command, error) {
@@ -282,8 +282,11 @@ func (jt *jobTx) decideCommand(c command.Row) (decide.Command, error) {
 	return out, nil
 }
 
-// cursorOf reads a cursor that was validated.
+// cursorOf reads a cursor that was validated, or nil.
 func cursorOf(m *pb.JobCursor) (*decide.Cursor, error) {
+	if m == nil {
+		return nil, nil
+	}
 	c, err := decide.ParseCursor(m)
 	return &c, err
 }
@@ -309,8 +312,7 @@ func (jt *jobTx) writeRows(before []Participant) error {
 	}
 	for i := range jt.parts {
 		p := &jt.parts[i]
-		if at := slices.IndexFunc(before, func(q Participant) bool { return q.DaemonNo == p.DaemonNo && q.Role == p.Role }); at >= 0 &&
-			reflect.DeepEqual(before[at], *p) {
+		if slices.Contains(before, *p) {
 			continue
 		}
 		if err := updateParticipant(jt.tx, p); err != nil {
@@ -330,14 +332,14 @@ func (jt *jobTx) done() {
 	}
 	jt.tx.Hint(func() {
 		if timed {
-			e.timer.poke()
+			e.wake()
 		}
 		if touched {
-			e.hub.Wake(archive.JobKey(no))
-			e.hub.Wake(archive.JobsKey{})
+			e.o.Hub.Wake(archive.JobKey(no))
+			e.o.Hub.Wake(archive.JobsKey{})
 		}
 		for daemonNo := range wakes {
-			e.hub.Wake(archive.DaemonKey(daemonNo))
+			e.o.Hub.Wake(archive.DaemonKey(daemonNo))
 		}
 	})
 }

@@ -5,6 +5,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/store"
 )
 
 // An eviction reserves the copy that stays until its trash is purged, so that nothing changes or evicts it. A transfer from that
@@ -12,21 +13,21 @@ import (
 // them back in the transaction in which the transfer releases them. They are never free in between.
 // It also lends them to the jobs that copy and evict what its folder is refilled with, since its purge is proven file by file.
 
-// OnlyReads reports a job that leaves its source as it is. The adoption of a folder verifies what a backup has added to it.
-func OnlyReads(op pb.JobOperation, r Request) bool {
-	return op == pb.JobOperation_JOB_OPERATION_TRANSFER ||
-		op == pb.JobOperation_JOB_OPERATION_ADOPT && archive.IsFolderID(r.ResourceID) && len(r.Undoes) == 0
+// onlyReads reports a job that leaves its source as it is. The adoption of a folder verifies what a backup has added to it.
+func (r Request) onlyReads() bool {
+	return r.Operation == pb.JobOperation_JOB_OPERATION_TRANSFER ||
+		r.Operation == pb.JobOperation_JOB_OPERATION_ADOPT && archive.IsFolderID(r.ResourceID) && len(r.Undoes) == 0
 }
 
 // borrows reports whether the job may take a reservation over from its holder.
-func (jt *jobTx) borrows(r Reservation, holder int64) (bool, error) {
-	if shares, err := SharesFolder(jt.rtx, holder, jt.row.SourceNo, jt.row.Asked().ResourceID); shares || err != nil {
+func (j *Job) borrows(tx store.Reader, r Reservation) (bool, error) {
+	if shares, err := SharesFolder(tx, r.JobNo, j.SourceNo, j.Request.ResourceID); shares || err != nil {
 		return shares, err
 	}
-	if !OnlyReads(jt.row.Operation, jt.row.Asked()) || r.DaemonNo != jt.row.SourceNo {
+	if !j.Request.onlyReads() || r.DaemonNo != j.SourceNo {
 		return false, nil
 	}
-	return Lends(jt.rtx, holder, r.DaemonNo)
+	return lends(tx, r.JobNo, r.DaemonNo)
 }
 
 // lent is why the proof before a purge must wait, nil if it need not: a transfer adds and removes links to the copy, which the

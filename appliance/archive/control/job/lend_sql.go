@@ -12,11 +12,11 @@ import (
 // sqlInTrash selects the open evictions, as j, that have released their source.
 const sqlInTrash = `j.` + jobsql.Open + ` AND j.` + jobsql.Evict + ` AND j.committed = 1`
 
-// Lends reports whether a job lets a transfer from the daemon have its reservations there.
-func Lends(tx store.Reader, jobNo, daemonNo int64) (lends bool, err error) {
+// lends reports whether a job lets a transfer from the daemon have its reservations there.
+func lends(tx store.Reader, jobNo, daemonNo int64) (yes bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_jobs j WHERE j.job_no = ? AND j.target_daemon_no = ? AND j.state = ? AND `+sqlInTrash+`)`,
-		jobNo, daemonNo, int32(pb.JobState_JOB_STATE_WAITING)).Scan(&lends)
-	return lends, err
+		jobNo, daemonNo, int32(pb.JobState_JOB_STATE_WAITING)).Scan(&yes)
+	return yes, err
 }
 
 // sqlProvenByFile selects the evictions, as j, whose purge is proven file by file. One of release 0.3.0 is, once its files are listed and
@@ -36,10 +36,6 @@ func SharesFolder(tx store.Reader, jobNo, sourceNo int64, resourceID string) (sh
 		archive.CapFolders, jobNo, sourceNo, resourceID, int32(pb.JobState_JOB_STATE_WAITING)).Scan(&shares)
 	return shares, err
 }
-
-// SQLCopiesFolder selects the transfers of folders, as j, that have passed their preflight.
-const SQLCopiesFolder = `j.` + jobsql.Transfer + ` AND j.definition IS NOT NULL AND NOT EXISTS (SELECT 1 FROM archive_reservations torrent
-	INDEXED BY archive_reservations_by_job WHERE torrent.job_no = j.job_no AND torrent.kind IN ('infohash_v1', 'infohash_v2'))`
 
 // selectBorrower finds the transfer that holds a former reservation of this one at the daemon.
 func selectBorrower(tx store.Reader, jobNo, daemonNo int64) (id uuid.UUID, found bool, err error) {

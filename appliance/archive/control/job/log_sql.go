@@ -12,12 +12,11 @@ import (
 	"signalbox/store"
 )
 
-const peerColumns = `daemon_no, id, name, generation, online, paused, limits, minor, registered_at, last_seen_at,
-	generation_used, clock_skew_ms`
+const peerColumns = `daemon_no, id, name, generation, online, paused, limits, minor, registered_at, last_seen_at, clock_skew_ms`
 
 func scanPeer(row *store.Row) (p Peer, err error) {
-	err = row.Scan(&p.No, &p.ID, &p.Name, &p.Generation, &p.Online, &p.Paused, &p.Limits, &p.Minor, &p.RegisteredAt,
-		&p.LastSeenAt, &p.GenerationUsed, &p.ClockSkewMS)
+	err = row.Scan(&p.No, &p.ID, &p.Name, &p.Generation, &p.Online, &p.Paused, archive.Column(&p.Limits), &p.Minor, &p.RegisteredAt,
+		&p.LastSeenAt, &p.ClockSkewMS)
 	return p, err
 }
 
@@ -55,34 +54,28 @@ func selectRouteKind(tx store.Reader, routeNo int64) (kind pb.RouteKind, err err
 	return kind, err
 }
 
-const eventColumns = `job_no, sequence, event_id, daemon_no, command_no, kind, message, received_at`
+const eventSelect = `SELECT daemon_no, message FROM archive_events WHERE `
 
 func scanEvent(row *store.Row) (e Stored, err error) {
-	err = row.Scan(&e.JobNo, &e.Sequence, &e.EventID, &e.DaemonNo, &e.CommandNo, &e.Kind, &e.Message, &e.At)
+	err = row.Scan(&e.DaemonNo, archive.Column(&e.Message))
 	return e, err
 }
 
-func selectEvent(tx store.Reader, jobNo, sequence int64) (Stored, bool, error) {
-	e, err := scanEvent(tx.QueryRow(`SELECT `+eventColumns+` FROM archive_events WHERE job_no = ? AND sequence = ?`,
-		jobNo, sequence))
-	ok, err := store.Found(err)
-	return e, ok, err
+// selectEvent returns nil if there is none.
+func selectEvent(tx store.Reader, where string, args ...any) (*pb.JobEvent, error) {
+	e, err := scanEvent(tx.QueryRow(eventSelect+where, args...))
+	return e.Message, store.NoRowIsZero(err)
 }
 
-func eventByID(tx store.Reader, id uuid.UUID) (Stored, bool, error) {
-	e, err := scanEvent(tx.QueryRow(`SELECT `+eventColumns+` FROM archive_events WHERE event_id = ?`, id))
-	ok, err := store.Found(err)
-	return e, ok, err
+// selectEvents returns all that are kept, ascending; kind 0 stands for any.
+func selectEvents(tx store.Reader, jobNo int64, kind pb.JobEventKind) ([]Stored, error) {
+	return store.All(tx, scanEvent, eventSelect+`job_no = ? AND ? IN (0, kind) ORDER BY sequence`, jobNo, int32(kind))
 }
 
-// selectEvents returns all that are kept, ascending.
-func selectEvents(tx store.Reader, jobNo int64) ([]Stored, error) {
-	return store.All(tx, scanEvent, `SELECT `+eventColumns+` FROM archive_events WHERE job_no = ? ORDER BY sequence`, jobNo)
-}
-
-func insertEvent(tx *store.Tx, e *Stored) error {
-	_, err := tx.Exec(`INSERT INTO archive_events (`+eventColumns+`) VALUES (?, ?, ?, ?, ?, ?, ?, ?)`, e.JobNo, e.Sequence,
-		e.EventID, e.DaemonNo, e.CommandNo, int32(e.Kind), e.Message, e.At)
+func insertEvent(tx *store.Tx, p *Participant, commandNo int64, m *pb.JobEvent) error {
+	_, err := tx.Exec(`INSERT INTO archive_events (job_no, sequence, event_id, daemon_no, command_no, kind, message, received_at)
+		VALUES (?, ?, ?, ?, ?, ?, ?, ?)`, p.JobNo, int64(m.GetSequence()), idOf(m.GetEventId()), p.DaemonNo, commandNo, int32(m.GetKind()),
+		archive.Column(&m), tx.Now())
 	return err
 }
 
@@ -97,9 +90,9 @@ func trimEvents(tx *store.Tx, jobNo, daemonNo int64, keep int) error {
 
 func selectAsides(tx store.Reader, jobNo, daemonNo int64) ([]Aside, error) {
 	return store.All(tx, func(row *store.Row) (a Aside, err error) {
-		err = row.Scan(&a.No, &a.JobNo, &a.DaemonNo, &a.Generation, &a.Sequence, &a.Message)
+		err = row.Scan(&a.Generation, archive.Column(&a.Message))
 		return a, err
-	}, `SELECT aside_no, job_no, daemon_no, generation, sequence, message FROM archive_events_aside
+	}, `SELECT generation, message FROM archive_events_aside
 		WHERE job_no = ? AND daemon_no = `+command.NumberParam+` ORDER BY sequence`, jobNo, daemonNo)
 }
 
@@ -108,9 +101,9 @@ func anyAside(tx store.Reader, jobNo int64) (some bool, err error) {
 	return some, err
 }
 
-func insertAside(tx *store.Tx, a *Aside) error {
+func insertAside(tx *store.Tx, jobNo int64, link archive.Link, m *pb.JobEvent) error {
 	_, err := tx.Exec(`INSERT INTO archive_events_aside (job_no, daemon_no, generation, sequence, message)
-		VALUES (?, ?, ?, ?, ?)`, a.JobNo, a.DaemonNo, a.Generation, a.Sequence, a.Message)
+		VALUES (?, ?, ?, ?, ?)`, jobNo, link.Daemon.No, link.Generation, int64(m.GetSequence()), archive.Column(&m))
 	return err
 }
 
@@ -119,36 +112,30 @@ func dropAsides(tx *store.Tx, jobNo, daemonNo int64) error {
 	return err
 }
 
-const proofColumns = `job_no, step, command_no, sha256, evidence, stored_at`
-
-func scanProof(row *store.Row) (p Proof, err error) {
-	err = row.Scan(&p.JobNo, &p.Step, &p.CommandNo, &p.SHA256, &p.Evidence, &p.At)
-	return p, err
+// selectProofs has the steps that are completed.
+func selectProofs(tx store.Reader, jobNo int64) (map[pb.JobStep]Proof, error) {
+	all := map[pb.JobStep]Proof{}
+	return all, store.Each(tx, func(row *store.Row) error {
+		var step pb.JobStep
+		var p Proof
+		err := row.Scan(&step, &p.CommandNo, &p.SHA256, archive.Column(&p.Message), &p.At)
+		all[step] = p
+		return err
+	}, `SELECT step, command_no, sha256, evidence, stored_at FROM archive_evidence WHERE job_no = ?`, jobNo)
 }
 
-func selectProof(tx store.Reader, jobNo int64, step int32) (Proof, bool, error) {
-	p, err := scanProof(tx.QueryRow(`SELECT `+proofColumns+` FROM archive_evidence WHERE job_no = ? AND step = ?`, jobNo,
-		step))
-	ok, err := store.Found(err)
-	return p, ok, err
-}
-
-func selectProofs(tx store.Reader, jobNo int64) ([]Proof, error) {
-	return store.All(tx, scanProof, `SELECT `+proofColumns+` FROM archive_evidence WHERE job_no = ? ORDER BY step`, jobNo)
-}
-
-func putProof(tx *store.Tx, p *Proof) error {
-	_, err := tx.Exec(`INSERT INTO archive_evidence (`+proofColumns+`) VALUES (?, ?, ?, ?, ?, ?)
+func putProof(tx *store.Tx, jobNo int64, step pb.JobStep, p *Proof) error {
+	_, err := tx.Exec(`INSERT INTO archive_evidence (job_no, step, command_no, sha256, evidence, stored_at) VALUES (?, ?, ?, ?, ?, ?)
 		ON CONFLICT (job_no, step) DO UPDATE SET command_no = excluded.command_no, sha256 = excluded.sha256,
-			evidence = excluded.evidence, stored_at = excluded.stored_at`, p.JobNo, int32(p.Step), p.CommandNo, p.SHA256,
-		p.Evidence, p.At)
+			evidence = excluded.evidence, stored_at = excluded.stored_at`, jobNo, int32(step), p.CommandNo, p.SHA256,
+		archive.Column(&p.Message), p.At)
 	return err
 }
 
-const previewColumns = `preview_no, id, request, state, draft, coalesce(job_no, 0), error`
+const previewColumns = `preview_no, id, request, state, draft, coalesce(job_no, 0)`
 
 func scanPreview(row *store.Row) (p Preview, ok bool, err error) {
-	ok, err = store.Found(row.Scan(&p.No, &p.ID, &p.Request, &p.State, &p.Draft, &p.JobNo, &p.Error))
+	ok, err = store.Found(row.Scan(&p.No, &p.ID, store.JSON(&p.Request), &p.State, archive.Column(&p.Draft), &p.JobNo))
 	return p, ok, err
 }
 

@@ -3,11 +3,8 @@ package job
 import (
 	"strings"
 
-	"google.golang.org/protobuf/proto"
-
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/kit/fault"
 )
 
 // Short names of the schema's values.
@@ -61,15 +58,6 @@ func dispositionText(d pb.ReconcileDisposition) string {
 
 func plain(s, prefix string) string { return strings.ToLower(strings.TrimPrefix(s, prefix)) }
 
-// stepsOf lists the steps of an operation.
-func stepsOf(op pb.JobOperation) []pb.JobStep {
-	var out []pb.JobStep
-	for _, p := range archive.Plan(op) {
-		out = append(out, p.Step)
-	}
-	return out
-}
-
 // explainCode says in one sentence what a code means where nobody said more.
 func explainCode(c pb.ErrorCode) string {
 	if s := codeWords[c]; s != "" {
@@ -95,19 +83,6 @@ var codeWords = map[pb.ErrorCode]string{
 	pb.ErrorCode_ERROR_CODE_INTERNAL:           "an unclassified fault",
 }
 
-// parse reads a stored message.
-func parse[M proto.Message](raw []byte, m M) (M, error) {
-	if err := proto.Unmarshal(raw, m); err != nil {
-		return m, fault.Wrap(fault.Internal, err, "a stored message of a job is damaged")
-	}
-	return m, nil
-}
-
-// marshal makes the stored form of a message.
-func marshal(m proto.Message) ([]byte, error) {
-	raw, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
-	if err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "encode a message of a job")
-	}
-	return raw, nil
+func failure(code pb.ErrorCode, message string) *pb.ErrorDetail {
+	return &pb.ErrorDetail{Code: code, Retryable: archive.Retryable(code), Message: message}
 }

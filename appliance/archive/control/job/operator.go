@@ -1,8 +1,8 @@
 package job
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"strings"
 
@@ -32,47 +32,6 @@ const (
 	Abandon  Decision = "abandon"  // end it as failed; files stay
 )
 
-// validate checks what the request says by itself.
-func (r Request) validate() error {
-	switch r.Operation {
-	case pb.JobOperation_JOB_OPERATION_TRANSFER, pb.JobOperation_JOB_OPERATION_ADOPT, pb.JobOperation_JOB_OPERATION_EVICT:
-	default:
-		return fault.Field("operation", "must be transfer, adopt or evict")
-	}
-	transfer, evict := r.Operation == pb.JobOperation_JOB_OPERATION_TRANSFER, r.Operation == pb.JobOperation_JOB_OPERATION_EVICT
-	switch {
-	case r.Source == uuid.Nil:
-		return fault.Field("source", "is required")
-	case r.Target == uuid.Nil:
-		return fault.Field("target", "is required")
-	case r.Operation == pb.JobOperation_JOB_OPERATION_ADOPT && r.Source != r.Target:
-		return fault.Field("source", "must be the target itself: ADOPT moves nothing between daemons")
-	case r.Operation != pb.JobOperation_JOB_OPERATION_ADOPT && r.Source == r.Target:
-		return fault.Field("target", "must differ from the source")
-	case r.ResourceID == "" || len(r.ResourceID) > 160:
-		return fault.Field("resource_id", "must have 1 to 160 bytes")
-	case transfer && r.Route == uuid.Nil:
-		return fault.Field("route", "is required for TRANSFER")
-	case !transfer && r.Route != uuid.Nil:
-		return fault.Field("route", "is for TRANSFER only")
-	case !evict && r.Destination.GetContentRootId() == "":
-		return fault.Field("destination.content_root_id", "is required")
-	case evict && r.Destination != nil:
-		return fault.Field("destination", "is not for EVICT")
-	case evict && r.Parent == uuid.Nil:
-		return fault.Field("parent_job", "is required for EVICT: the completed job that made the copy which stays")
-	case !evict && r.Parent != uuid.Nil:
-		return fault.Field("parent_job", "is for EVICT only")
-	case r.EvictAfter && !transfer:
-		return fault.Field("evict_after", "is for TRANSFER only")
-	case r.EvictAfter && r.Mend != "":
-		return fault.Field("evict_after", "does not apply to a repair")
-	case r.MaxVerifyAge < 0:
-		return fault.Field("max_verify_age", "must not be negative")
-	}
-	return nil
-}
-
 // StartOptions change what a preview asked for.
 type StartOptions struct {
 	EvictAfter bool // make the TRANSFER a move
@@ -92,32 +51,21 @@ func (e *Engine) Start(ctx context.Context, previewID uuid.UUID, o StartOptions,
 		case !ok:
 			return fault.New(fault.NotFound, "no preview %s", previewID)
 		case p.JobNo != 0:
-			row, err := jobByNo(tx, p.JobNo)
+			row, err := ByNo(tx, p.JobNo)
 			if err != nil {
 				return err
 			}
 			return fault.New(fault.Conflict, "the preview was started before, as job %s", row.ID)
 		case p.State == "running":
 			return fault.New(fault.Conflict, "the preview is not done")
-		case p.State != "passed" || len(p.Draft) == 0:
+		case p.State != "passed" || p.Draft == nil:
 			return fault.New(fault.Conflict, "the preview did not pass")
 		}
-		n := newJob{by: by.Principal}
-		if err := json.Unmarshal([]byte(p.Request), &n.request); err != nil {
-			return fault.Wrap(fault.Internal, err, "the request of preview %s cannot be read", previewID)
-		}
-		if o.EvictAfter {
-			n.request.EvictAfter = true
-		}
-		if err := n.request.validate(); err != nil {
+		source := p.Draft.GetSource()
+		n := newJob{request: p.Request, title: cmp.Or(source.GetIdentity().GetDisplayName(), source.GetResourceId()), by: by.Principal}
+		n.request.EvictAfter = n.request.EvictAfter || o.EvictAfter
+		if err := n.request.Validate(); err != nil {
 			return err
-		}
-		draft, err := parse(p.Draft, &pb.JobDefinition{})
-		if err != nil {
-			return err
-		}
-		if n.title = draft.GetSource().GetIdentity().GetDisplayName(); n.title == "" {
-			n.title = draft.GetSource().GetResourceId()
 		}
 		if err := n.find(tx); err != nil {
 			return err
@@ -135,11 +83,8 @@ func (e *Engine) Start(ctx context.Context, previewID uuid.UUID, o StartOptions,
 			}
 		}
 		id = jt.row.ID
-		if err := jt.advance(decide.OperatorStart{}, cause{what: "started", by: by}); err != nil {
-			return err
-		}
-		jt.done()
-		return nil
+		defer jt.done()
+		return jt.advance(decide.OperatorStart{}, cause{what: "started", by: by})
 	})
 	return id, err
 }
@@ -198,12 +143,8 @@ func (e *Engine) create(tx *store.Tx, n newJob) (*jobTx, error) {
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "make a job id")
 	}
-	raw, err := json.Marshal(n.request)
-	if err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "encode a request")
-	}
 	row := Job{ID: id, Operation: n.request.Operation, ParentNo: n.parentNo, SourceNo: n.sourceNo, TargetNo: n.targetNo,
-		RouteNo: n.routeNo, Title: archive.Clip(n.title, 512), Request: string(raw), State: statePending, Allowance: archive.StepAttempts,
+		RouteNo: n.routeNo, Title: archive.Clip(n.title, 512), Request: n.request, State: statePending, Allowance: archive.StepAttempts,
 		CreatedBy: n.by, CreatedAt: tx.Now()}
 	if err := insertJob(tx, &row); err != nil {
 		return nil, err
@@ -212,7 +153,7 @@ func (e *Engine) create(tx *store.Tx, n newJob) (*jobTx, error) {
 	if err != nil {
 		return nil, err
 	}
-	tx.AfterCommit(func() { e.observer.Moved(0, statePending) })
+	tx.AfterCommit(func() { e.o.Observer.Moved(0, statePending) })
 	return jt, jt.entry(EntryCreated, 0, 0, map[string]any{"operation": operationText(row.Operation), "title": row.Title,
 		"by": n.by})
 }
@@ -286,6 +227,7 @@ func (e *Engine) decision(ctx context.Context, id uuid.UUID, ev decide.Event, c 
 		if err != nil {
 			return err
 		}
+		defer jt.done()
 		if ev == (decide.OperatorCancel{}) && row.EvictNo != 0 {
 			return jt.cancelChained(c)
 		}
@@ -298,11 +240,8 @@ func (e *Engine) decision(ctx context.Context, id uuid.UUID, ev decide.Event, c 
 			return err
 		}
 		if row.State == stateManual && jt.row.State != stateManual {
-			if err := jt.clearAlerts(); err != nil {
-				return err
-			}
+			return jt.clearAlerts()
 		}
-		jt.done()
 		return nil
 	})
 }
@@ -313,7 +252,7 @@ func (jt *jobTx) alertsOfEnd(was Job) error {
 	j := &jt.row
 	// A move needs nobody once its source is in the trash, though the eviction stays open for the retention.
 	if j.Operation == pb.JobOperation_JOB_OPERATION_EVICT && j.Committed && !was.Committed {
-		if err := jt.e.daemons.ClearAlert(jt.tx, archive.AlertMoveUnfinished, j.SourceNo, j.ParentNo); err != nil {
+		if err := jt.e.o.Daemons.ClearAlert(jt.tx, archive.AlertMoveUnfinished, j.SourceNo, j.ParentNo); err != nil {
 			return err
 		}
 	}
@@ -327,26 +266,18 @@ func (jt *jobTx) alertsOfEnd(was Job) error {
 		return nil
 	}
 	if j.State == stateCompleted {
-		return jt.e.daemons.ClearAlert(jt.tx, archive.AlertMoveUnfinished, j.SourceNo, j.ParentNo)
+		return jt.e.o.Daemons.ClearAlert(jt.tx, archive.AlertMoveUnfinished, j.SourceNo, j.ParentNo)
 	}
-	parent, err := jobByNo(jt.tx, j.ParentNo)
+	parent, err := ByNo(jt.tx, j.ParentNo)
 	if err != nil || j.State != stateFailed {
 		return err
 	}
-	if !parent.Asked().EvictAfter {
+	if !parent.Request.EvictAfter {
 		return nil // a person asked for this one, and sees how it ends
 	}
-	why := ""
-	if len(j.Error) > 0 {
-		detail, err := parse(j.Error, &pb.ErrorDetail{})
-		if err != nil {
-			return err
-		}
-		why = ": " + strings.TrimSuffix(detail.GetMessage(), ".")
-	}
-	return jt.e.daemons.RaiseAlert(jt.tx, archive.AlertMoveUnfinished, j.SourceNo, j.ParentNo, fmt.Sprintf(
-		"%s is copied, but the source was not evicted: job %s failed%s. Fix that, then run `signalbox jobs evict %s`",
-		j.Title, j.ID, why, parent.ID))
+	return jt.e.o.Daemons.RaiseAlert(jt.tx, archive.AlertMoveUnfinished, j.SourceNo, j.ParentNo, fmt.Sprintf(
+		"%s is copied, but the source was not evicted: job %s failed: %s. Fix that, then run `signalbox jobs evict %s`",
+		j.Title, j.ID, strings.TrimSuffix(j.Error.GetMessage(), "."), parent.ID))
 }
 
 // clearAlerts closes what the job's hold had raised: a person has looked at it.
@@ -354,11 +285,11 @@ func (jt *jobTx) clearAlerts() error {
 	for _, kind := range []archive.AlertKind{archive.AlertManual, archive.AlertCommitConflict, archive.AlertStateLost,
 		archive.AlertCommandConflict, archive.AlertPlaceholder, archive.AlertUndecided, archive.AlertLastCopy, archive.AlertPurgeWaits} {
 		for no := range jt.peers {
-			if err := jt.e.daemons.ClearAlert(jt.tx, kind, no, jt.row.No); err != nil {
+			if err := jt.e.o.Daemons.ClearAlert(jt.tx, kind, no, jt.row.No); err != nil {
 				return err
 			}
 		}
-		if err := jt.e.daemons.ClearAlert(jt.tx, kind, 0, jt.row.No); err != nil {
+		if err := jt.e.o.Daemons.ClearAlert(jt.tx, kind, 0, jt.row.No); err != nil {
 			return err
 		}
 	}

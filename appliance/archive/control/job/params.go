@@ -11,88 +11,48 @@ import (
 
 // executeStep makes the command that starts a step, from the definition and the evidence of the steps before it.
 // notBefore is for PURGE.
-func executeStep(def *pb.JobDefinition, step pb.JobStep, attempt uint32, proofs map[pb.JobStep]proof,
-	notBefore time.Time) (*pb.ExecuteStepCommand, error) {
-	need := func(s pb.JobStep) (proof, error) {
+func executeStep(def *pb.JobDefinition, step pb.JobStep, attempt uint32, proofs map[pb.JobStep]Proof, notBefore time.Time) (c *pb.ExecuteStepCommand, err error) {
+	need := func(s pb.JobStep) Proof {
 		p, ok := proofs[s]
 		if !ok {
-			return p, fault.New(fault.Internal, "%s of job %s needs the evidence of %s, which is not there", stepText(step),
-				def.GetJobId(), stepText(s))
+			err = fault.New(fault.Internal, "%s of job %s needs the evidence of %s, which is not there", stepText(step), def.GetJobId(), stepText(s))
 		}
-		return p, nil
+		return p
 	}
-	c := &pb.ExecuteStepCommand{Step: step, StepAttempt: attempt}
+	var staged *pb.StageEvidence
+	if def.GetOperation() == pb.JobOperation_JOB_OPERATION_TRANSFER && step != pb.JobStep_JOB_STEP_STAGE && step != pb.JobStep_JOB_STEP_COMMIT {
+		staged = need(pb.JobStep_JOB_STEP_STAGE).Message.GetStage()
+	}
+	c = &pb.ExecuteStepCommand{Step: step, StepAttempt: attempt}
 	switch step {
 	case pb.JobStep_JOB_STEP_STAGE:
 		c.Params = &pb.ExecuteStepCommand_Stage{Stage: &pb.StageParams{ExpectedContentRevision: def.GetSourceContentRevision()}}
 	case pb.JobStep_JOB_STEP_TRANSFER:
-		stage, err := need(pb.JobStep_JOB_STEP_STAGE)
-		if err != nil {
-			return nil, err
-		}
-		e := stage.evidence.GetStage()
-		c.Params = &pb.ExecuteStepCommand_Transfer{Transfer: &pb.TransferParams{ManifestSha256: e.GetManifestSha256(),
-			JobDir: e.GetJobDir()}}
+		c.Params = &pb.ExecuteStepCommand_Transfer{Transfer: &pb.TransferParams{ManifestSha256: staged.GetManifestSha256(), JobDir: staged.GetJobDir()}}
 	case pb.JobStep_JOB_STEP_MATERIALIZE:
-		params := &pb.MaterializeParams{}
+		params := &pb.MaterializeParams{ManifestSha256: staged.GetManifestSha256(), JobDir: staged.GetJobDir()}
 		if def.GetOperation() == pb.JobOperation_JOB_OPERATION_ADOPT {
 			params.AdoptContentRevision = def.GetSourceContentRevision()
-		} else {
-			stage, err := need(pb.JobStep_JOB_STEP_STAGE)
-			if err != nil {
-				return nil, err
-			}
-			params.ManifestSha256, params.JobDir = stage.evidence.GetStage().GetManifestSha256(), stage.evidence.GetStage().GetJobDir()
 		}
 		c.Params = &pb.ExecuteStepCommand_Materialize{Materialize: params}
 	case pb.JobStep_JOB_STEP_VERIFY:
-		params := &pb.VerifyParams{}
-		if def.GetOperation() == pb.JobOperation_JOB_OPERATION_TRANSFER {
-			stage, err := need(pb.JobStep_JOB_STEP_STAGE)
-			if err != nil {
-				return nil, err
-			}
-			params.ManifestSha256 = stage.evidence.GetStage().GetManifestSha256()
-		}
+		params := &pb.VerifyParams{ManifestSha256: staged.GetManifestSha256()}
 		if def.GetOperation() != pb.JobOperation_JOB_OPERATION_EVICT {
-			made, err := need(pb.JobStep_JOB_STEP_MATERIALIZE)
-			if err != nil {
-				return nil, err
-			}
-			params.MaterializeEvidenceSha256 = made.digest
+			params.MaterializeEvidenceSha256 = need(pb.JobStep_JOB_STEP_MATERIALIZE).SHA256
 		}
 		c.Params = &pb.ExecuteStepCommand_Verify{Verify: params}
 	case pb.JobStep_JOB_STEP_COMMIT:
-		verified, err := need(pb.JobStep_JOB_STEP_VERIFY)
-		if err != nil {
-			return nil, err
-		}
-		c.Params = &pb.ExecuteStepCommand_Commit{Commit: &pb.CommitParams{VerifyEvidenceSha256: verified.digest}}
+		c.Params = &pb.ExecuteStepCommand_Commit{Commit: &pb.CommitParams{VerifyEvidenceSha256: need(pb.JobStep_JOB_STEP_VERIFY).SHA256}}
 	case pb.JobStep_JOB_STEP_RELEASE:
-		verified, err := need(pb.JobStep_JOB_STEP_VERIFY)
-		if err != nil {
-			return nil, err
-		}
 		c.Params = &pb.ExecuteStepCommand_Release{Release: &pb.ReleaseParams{TargetCommit: def.GetEviction().GetTargetCommit(),
-			ReverifyEvidenceSha256: verified.digest, ExpectedContentRevision: def.GetSourceContentRevision()}}
+			ReverifyEvidenceSha256: need(pb.JobStep_JOB_STEP_VERIFY).SHA256, ExpectedContentRevision: def.GetSourceContentRevision()}}
 	case pb.JobStep_JOB_STEP_PURGE:
-		released, err := need(pb.JobStep_JOB_STEP_RELEASE)
-		if err != nil {
-			return nil, err
-		}
-		c.Params = &pb.ExecuteStepCommand_Purge{Purge: &pb.PurgeParams{ReleaseEvidenceSha256: released.digest,
+		c.Params = &pb.ExecuteStepCommand_Purge{Purge: &pb.PurgeParams{ReleaseEvidenceSha256: need(pb.JobStep_JOB_STEP_RELEASE).SHA256,
 			NotBefore: timestamppb.New(notBefore)}}
 	case pb.JobStep_JOB_STEP_RESTORE:
 		c.Params = &pb.ExecuteStepCommand_Restore{Restore: &pb.RestoreParams{}}
 	default:
 		return nil, fault.New(fault.Internal, "no parameters for step %v", step)
 	}
-	return c, nil
-}
-
-// proof is the evidence of a completed step, read.
-type proof struct {
-	evidence *pb.StepEvidence
-	digest   string
-	at       time.Time
+	return c, err
 }

@@ -25,7 +25,7 @@ func (jt *jobTx) doubted(verified Proof) bool {
 func (jt *jobTx) askTarget() {
 	jt.row.RetryAt = jt.tx.Now().Add(putOff)
 	e, no := jt.e, jt.row.No
-	jt.tx.Hint(func() { e.work.add(task{jobNo: no, kind: taskKept}) })
+	jt.tx.Hint(func() { e.ask(task{jobNo: no, kind: taskKept}) })
 }
 
 // checkTarget looks at the copy that stays and moves the job by what it finds (archive 10.2).
@@ -33,8 +33,8 @@ func (e *Engine) checkTarget(ctx context.Context, jobNo int64) error {
 	var asked *jobTx
 	var revision string
 	var found *pb.ErrorDetail
-	err := e.st.View(ctx, func(tx store.Reader) error {
-		row, err := jobByNo(tx, jobNo)
+	err := e.o.Store.View(ctx, func(tx store.Reader) error {
+		row, err := ByNo(tx, jobNo)
 		if err != nil {
 			return err
 		}
@@ -45,35 +45,30 @@ func (e *Engine) checkTarget(ctx context.Context, jobNo int64) error {
 			return err
 		}
 		proofs, err := asked.proofs()
-		revision = proofs[pb.JobStep_JOB_STEP_VERIFY].evidence.GetVerify().GetContentRevision()
+		revision = proofs[pb.JobStep_JOB_STEP_VERIFY].Message.GetVerify().GetContentRevision()
 		return err
 	})
 	if err != nil || !asked.view.AwaitsTargetCheck() {
 		return err
 	}
 	var objection *pb.ErrorDetail
-	if e.mayPurge != nil { // first, so that the proof of the last copy is the freshest
-		if objection, err = e.mayPurge(ctx, jobNo); err != nil {
+	if e.o.MayPurge != nil { // first, so that the proof of the last copy is the freshest
+		if objection, err = e.o.MayPurge(ctx, jobNo); err != nil {
 			return err
 		}
 	}
 	if found == nil {
-		if found, err = e.preflight.CheckKept(ctx, asked.peers[asked.row.TargetNo], asked.def, revision); err != nil {
+		if found, err = e.o.Preflight.CheckKept(ctx, asked.peers[asked.row.TargetNo], asked.row.Definition, revision); err != nil {
 			return err
 		}
 	}
 	if found == nil {
 		found = objection
 	}
-	return e.update(ctx, "job_target_checked", func(tx *store.Tx) error {
-		row, err := jobByNo(tx, jobNo)
-		if err != nil {
-			return err
-		}
-		jt, err := e.load(tx, row)
+	return e.change(ctx, "job_target_checked", jobNo, func(jt *jobTx) error {
 		// A job that has moved meanwhile has asked for a check of its own, if it needs one.
-		if err != nil || !jt.view.AwaitsTargetCheck() || len(jt.cmds) != len(asked.cmds) {
-			return err
+		if !jt.view.AwaitsTargetCheck() || len(jt.cmds) != len(asked.cmds) {
+			return nil
 		}
 		return jt.targetChecked(found, revision)
 	})
@@ -86,7 +81,7 @@ func (jt *jobTx) targetChecked(found *pb.ErrorDetail, revision string) error {
 	if err != nil {
 		return err
 	}
-	outdated, err := jt.verifyOutdated()
+	proofs, err := jt.proofs()
 	if err != nil {
 		return err
 	}
@@ -98,7 +93,7 @@ func (jt *jobTx) targetChecked(found *pb.ErrorDetail, revision string) error {
 		found, ev.Unwanted = &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_CANCELLED, Message: "the trash is not purged: " + hold.Why}, true
 	case hold.Why != "":
 		found = &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_UNAVAILABLE, Retryable: true, Message: hold.Why}
-	case reread, found == nil && outdated:
+	case reread, found == nil && predatesDiskReads(proofs[pb.JobStep_JOB_STEP_VERIFY].Message.GetVerify()):
 		ev.Reread = true
 	case found == nil:
 		if err := jt.entry(EntryKept, jt.row.TargetNo, 0, map[string]any{"content_revision": revision}); err != nil {
@@ -106,30 +101,18 @@ func (jt *jobTx) targetChecked(found *pb.ErrorDetail, revision string) error {
 		}
 	}
 	ev.Code = found.GetCode()
-	if err := jt.advance(ev, cause{what: "the remaining copy was checked", detail: found}); err != nil {
-		return err
-	}
-	jt.done()
-	return nil
+	return jt.advance(ev, cause{what: "the remaining copy was checked", detail: found})
 }
 
 // StopPurges stops the purges that rest on the copies of a daemon whose socket has closed.
 func (e *Engine) StopPurges(ctx context.Context, link archive.Link) error {
 	return e.update(ctx, "job_target_disconnected", func(tx *store.Tx) error {
-		jobs, err := jobsAt(tx, link.Daemon.No)
-		if err != nil {
-			return err
-		}
-		for _, no := range jobs {
-			row, err := jobByNo(tx, no)
-			if err == nil && row.TargetNo == link.Daemon.No && !row.RetainUntil.IsZero() && (row.State == stateRunning || row.State == stateStalled) {
-				err = e.move(tx, row, decide.TargetDisconnected{}, "the connection to the target has ended")
+		return e.withEach(tx, jobsAt, link.Daemon.No, func(jt *jobTx) error {
+			if j := &jt.row; j.TargetNo != link.Daemon.No || j.RetainUntil.IsZero() || j.State != stateRunning && j.State != stateStalled {
+				return nil
 			}
-			if err != nil {
-				return err
-			}
-		}
-		return nil
+			return jt.move(decide.TargetDisconnected{}, "the connection to the target has ended")
+		})
 	})
 }
 
@@ -141,7 +124,7 @@ func (jt *jobTx) alertPurge(out decide.Outcome) error {
 		return nil
 	}
 	if !out.Job.PurgeDue() || j.State == stateManual || has[decide.Execute](out.Actions) {
-		return jt.e.daemons.ClearAlert(jt.tx, archive.AlertPurgeWaits, j.SourceNo, j.No)
+		return jt.e.o.Daemons.ClearAlert(jt.tx, archive.AlertPurgeWaits, j.SourceNo, j.No)
 	}
 	why := j.WaitDetail
 	switch j.Wait {
@@ -159,7 +142,7 @@ func (jt *jobTx) alertPurge(out decide.Outcome) error {
 			return jt.alarm(archive.AlertPurgeWaits, j.SourceNo,
 				fmt.Sprintf("%s stays in the trash of daemon %s while %s", j.Title, jt.peers[j.SourceNo].Name, hold.Why))
 		}
-		if jt.tx.Now().Sub(j.RetainUntil) < jt.e.o.RetryCap || jt.purgeCameLate(out) {
+		if jt.tx.Now().Sub(j.RetainUntil) < retryPause.Cap || jt.purgeCameLate(out) {
 			return nil
 		}
 	}
@@ -183,10 +166,10 @@ func (jt *jobTx) alarm(kind archive.AlertKind, daemonNo int64, detail string) er
 	if err != nil {
 		return err
 	}
-	if err := jt.e.daemons.RaiseAlert(jt.tx, kind, daemonNo, jt.row.No, detail); err != nil || open {
+	if err := jt.e.o.Daemons.RaiseAlert(jt.tx, kind, daemonNo, jt.row.No, detail); err != nil || open {
 		return err
 	}
-	return jt.e.people.Tell(jt.tx, jt.row.ID, kind, jt.does("%s says why; ", "jobs explain").Then(jt.does("%s restores the content.", "jobs restore")).String()+
+	return jt.e.o.People.Tell(jt.tx, jt.row.ID, kind, jt.does("%s says why; ", "jobs explain").Then(jt.does("%s restores the content.", "jobs restore")).String()+
 		" `signalbox daemons alerts list` names the content and its machines, also of other jobs.")
 }
 

@@ -67,7 +67,7 @@ func (e *Engine) List(ctx context.Context, f Filter, cursor string, limit int) (
 		f.States = openStates
 	}
 	limit = pageLimit(limit)
-	err = e.st.View(ctx, func(tx store.Reader) error {
+	err = e.o.Store.View(ctx, func(tx store.Reader) error {
 		p = Page{}
 		if f.Daemon != uuid.Nil {
 			peer, ok, err := peerByID(tx, f.Daemon)
@@ -125,23 +125,23 @@ func (e *Engine) listed(tx store.Reader, j Job) (l Listed, err error) {
 		}
 	}
 	if j.ParentNo != 0 {
-		parent, err := jobByNo(tx, j.ParentNo)
+		parent, err := ByNo(tx, j.ParentNo)
 		if err != nil {
 			return l, err
 		}
 		l.Parent = parent.ID
 	}
 	if j.EvictNo != 0 {
-		evict, err := jobByNo(tx, j.EvictNo)
+		evict, err := ByNo(tx, j.EvictNo)
 		if err != nil {
 			return l, err
 		}
 		l.Evict = evict.ID
 	}
-	plan := stepsOf(j.Operation)
+	plan := archive.Plan(j.Operation)
 	l.Steps = len(plan)
 	if j.Position < len(plan) && j.Definition != nil {
-		l.Step = j.Restore.Step(plan[j.Position])
+		l.Step = j.Restore.Step(plan[j.Position].Step)
 	}
 	if l.PurgeHold, err = e.purgeHold(tx, &l); err != nil {
 		return l, err
@@ -151,17 +151,12 @@ func (e *Engine) listed(tx store.Reader, j Job) (l Listed, err error) {
 }
 
 // Counts returns how many jobs are in each state that any is in.
-func (e *Engine) Counts(ctx context.Context) (map[pb.JobState]int64, error) {
-	out := map[pb.JobState]int64{}
-	err := e.st.View(ctx, func(tx store.Reader) error {
-		clear(out)
-		counts, err := countJobs(tx)
-		for state, n := range counts {
-			out[pb.JobState(state)] = n
-		}
+func (e *Engine) Counts(ctx context.Context) (counts map[pb.JobState]int64, err error) {
+	err = e.o.Store.View(ctx, func(tx store.Reader) error {
+		counts, err = countJobs(tx)
 		return err
 	})
-	return out, err
+	return counts, err
 }
 
 // Timeline returns a job's story, oldest first. The cursor is empty or the Next of the page before; Next is never empty,
@@ -172,7 +167,7 @@ func (e *Engine) Timeline(ctx context.Context, id uuid.UUID, cursor string, limi
 	if err != nil {
 		return nil, "", err
 	}
-	err = e.st.View(ctx, func(tx store.Reader) error {
+	err = e.o.Store.View(ctx, func(tx store.Reader) error {
 		j, err := find(tx, id)
 		if err != nil {
 			return err
@@ -218,7 +213,7 @@ func (e *Engine) Watch(ctx context.Context, id uuid.UUID, cursor string) (*Watch
 		return nil, err
 	}
 	w := &Watch{e: e, after: after}
-	err = e.st.View(ctx, func(tx store.Reader) error {
+	err = e.o.Store.View(ctx, func(tx store.Reader) error {
 		head, err := timelineHead(tx)
 		if err != nil {
 			return err
@@ -240,9 +235,9 @@ func (e *Engine) Watch(ctx context.Context, id uuid.UUID, cursor string) (*Watch
 		return nil, err
 	}
 	if w.jobNo != 0 {
-		w.hint = e.hub.Watch(archive.JobKey(w.jobNo))
+		w.hint = e.o.Hub.Watch(archive.JobKey(w.jobNo))
 	} else {
-		w.hint = e.hub.Watch(archive.JobsKey{})
+		w.hint = e.o.Hub.Watch(archive.JobsKey{})
 	}
 	return w, nil
 }
@@ -255,12 +250,12 @@ func (w *Watch) Stop() { w.hint.Stop() }
 
 // Next reads what is new without waiting.
 func (w *Watch) Next(ctx context.Context) (c Change, err error) {
-	err = w.e.st.View(ctx, func(tx store.Reader) error {
+	err = w.e.o.Store.View(ctx, func(tx store.Reader) error {
 		c = Change{}
 		if c.Entries, err = selectTimeline(tx, w.jobNo, w.after, pageOfStory); err != nil || w.jobNo == 0 {
 			return err
 		}
-		j, err := jobByNo(tx, w.jobNo)
+		j, err := ByNo(tx, w.jobNo)
 		if err != nil {
 			return err
 		}

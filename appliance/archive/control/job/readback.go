@@ -6,15 +6,10 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 )
 
-// predatesDiskReads reports evidence of a version that neither synced the files nor bypassed the cache.
+// predatesDiskReads reports evidence of a version that neither synced the files nor bypassed the cache. It justifies no removal, however
+// young it is.
 func predatesDiskReads(e *pb.VerifyEvidence) bool {
 	return e != nil && !e.GetFromDisk() && e.GetCacheWarning() == ""
-}
-
-// verifyOutdated reports such evidence. It justifies no removal, however young it is.
-func (jt *jobTx) verifyOutdated() (bool, error) {
-	proofs, err := jt.proofs()
-	return predatesDiskReads(proofs[pb.JobStep_JOB_STEP_VERIFY].evidence.GetVerify()), err
 }
 
 // Warning says why the step's evidence may be about a cache and not about the disk; "" if there is no such doubt.

@@ -47,10 +47,8 @@ func TestAFailureIsListedUntilItsWorkIsDone(t *testing.T) {
 		err := db.Update(t.Context(), "test", func(tx *store.Tx) (err error) {
 			for _, a := range []*attempt{&failed, &other} {
 				a.row.ID, a.row.CreatedAt = uuid.New(), now
-				if a.row.Request, err = store.JSONText(a.Request); err == nil {
-					err = insertJob(tx, &a.row)
-				}
-				if err != nil {
+				a.row.Request = a.Request
+				if err := insertJob(tx, &a.row); err != nil {
 					return err
 				}
 			}

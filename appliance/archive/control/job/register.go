@@ -1,7 +1,6 @@
 package job
 
 import (
-	"math"
 	"slices"
 	"strconv"
 
@@ -15,9 +14,8 @@ import (
 // OnRegister is the registry's hook: every job that the daemon lists, and every one that control believes active there, is
 // decided in the transaction of the registration, before anything else is sent (archive 4.1, 4.2). It returns
 // control's cursor of each, in the order of the jobs' numbers.
-func (e *Engine) OnRegister(rtx *store.Tx, link archive.Link, cursors []*pb.JobCursor, found registry.Rollback) (
+func (e *Engine) OnRegister(tx *store.Tx, link archive.Link, cursors []*pb.JobCursor, found registry.Rollback) (
 	[]*pb.JobCursor, error) {
-	tx := rtx
 	if found.Control {
 		// This database is an old copy: until every participant has registered since this process started, nobody knows
 		// what was already commanded (archive 4.6).
@@ -25,7 +23,7 @@ func (e *Engine) OnRegister(rtx *store.Tx, link archive.Link, cursors []*pb.JobC
 			return nil, err
 		}
 	}
-	tx.Hint(func() { e.parts.drop(link.Daemon.No, link.Generation) })
+	tx.Hint(func() { e.parts.drop(link.Daemon.No) })
 	tx.AfterCommit(func() { e.acks.begin(link.Daemon.No, link.Generation) })
 	believed, err := jobsAt(tx, link.Daemon.No)
 	if err != nil {
@@ -62,7 +60,7 @@ func (e *Engine) OnRegister(rtx *store.Tx, link archive.Link, cursors []*pb.JobC
 			return err
 		}
 		p := jt.at(link.Daemon.No)
-		if p == nil || limit > 0 && len(views) >= limit || jt.row.Digest == "" && len(p.Reported) == 0 {
+		if p == nil || limit > 0 && len(views) >= limit || jt.row.Digest == "" && p.Reported == nil {
 			return nil // the schema wants a definition's digest: a job that is not defined yet has no cursor
 		}
 		c := decide.View(&jt.view, p.Role)
@@ -70,7 +68,7 @@ func (e *Engine) OnRegister(rtx *store.Tx, link archive.Link, cursors []*pb.JobC
 		return nil
 	}
 	for _, no := range order {
-		row, err := jobByNo(tx, no)
+		row, err := ByNo(tx, no)
 		if err != nil {
 			return nil, err
 		}
@@ -164,7 +162,7 @@ func (e *Engine) register(tx *store.Tx, row Job, link archive.Link, k *decide.Cu
 // foreign notes that a daemon lists a job of other daemons. Nothing is decided or sent: no cursor of it says anything about
 // the job.
 func (e *Engine) foreign(jt *jobTx, link archive.Link) error {
-	return e.daemons.RaiseAlert(jt.tx, archive.AlertStateLost, link.Daemon.No, jt.row.No,
+	return e.o.Daemons.RaiseAlert(jt.tx, archive.AlertStateLost, link.Daemon.No, jt.row.No,
 		"the daemon lists a job in which it has no part")
 }
 
@@ -216,7 +214,7 @@ func (e *Engine) unknown(tx *store.Tx, link archive.Link, k *decide.Cursor, foun
 	if err := jt.know(link.Daemon.No); err != nil {
 		return nil, err
 	}
-	jt.row = Job{ID: k.Job, Title: "unknown job of daemon " + strconv.Quote(jt.peers[link.Daemon.No].Name), Request: `{}`,
+	jt.row = Job{ID: k.Job, Title: "unknown job of daemon " + strconv.Quote(jt.peers[link.Daemon.No].Name),
 		Allowance: archive.StepAttempts, CreatedAt: tx.Now()}
 	jt.parts = []Participant{{DaemonNo: link.Daemon.No, Role: k.Role, Epoch: link.Epoch}}
 	if k.Role == roleSource {
@@ -249,29 +247,11 @@ func (jt *jobTx) makePlaceholder() error {
 
 // OnOffline is the registry's hook: jobs in which the daemon must act next wait for it; none fails.
 func (e *Engine) OnOffline(tx *store.Tx, daemonNo int64) error {
-	tx.Hint(func() { e.parts.drop(daemonNo, math.MaxInt64) })
-	jobs, err := jobsAt(tx, daemonNo)
-	if err != nil {
-		return err
-	}
-	for _, no := range jobs {
-		row, err := jobByNo(tx, no)
-		if err != nil {
-			return err
+	tx.Hint(func() { e.parts.drop(daemonNo) })
+	return e.withEach(tx, jobsAt, daemonNo, func(jt *jobTx) error {
+		if isTerminal(jt.row.State) || jt.row.State == statePending {
+			return nil
 		}
-		if isTerminal(row.State) || row.State == statePending {
-			continue
-		}
-		jt, err := e.load(tx, row)
-		if err != nil {
-			return err
-		}
-		p := jt.at(daemonNo)
-		c := cause{what: "daemon " + jt.peers[daemonNo].Name + " is offline"}
-		if err := jt.advance(decide.Offline{Role: p.Role}, c); err != nil {
-			return err
-		}
-		jt.done()
-	}
-	return nil
+		return jt.advance(decide.Offline{Role: jt.at(daemonNo).Role}, cause{what: "daemon " + jt.peers[daemonNo].Name + " is offline"})
+	})
 }

@@ -5,10 +5,12 @@ import (
 	"path"
 	"strings"
 
+	"github.com/google/uuid"
+
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/decide"
-	"signalbox/appliance/kit/fault"
+	"signalbox/store"
 )
 
 // The kinds of a reservation.
@@ -57,64 +59,80 @@ func reservations(def *pb.JobDefinition, sourceNo, targetNo int64) []Reservation
 	return out
 }
 
-// reserve takes all the names for the job, or none: holder is the job that has one of them. The job's own names are no
-// obstacle.
-func (jt *jobTx) reserve(names []Reservation) (holder int64, err error) {
-	tx, jobNo := jt.tx, jt.row.No
-	var missing, borrowed []Reservation
+// Holder is a job that has a name which another needs.
+type Holder struct {
+	Job  uuid.UUID
+	What string // the name, in words
+}
+
+var reservedWords = map[string]string{reserveV1: "the same torrent", reserveV2: "the same torrent", reserveTree: "the same content",
+	reserveResource: "the same resource", reserveDestination: "the same destination"}
+
+// HolderOf finds a job that would keep one of this request and draft waiting; nil if there is none.
+func HolderOf(tx store.Reader, r Request, draft *pb.JobDefinition, sourceNo, targetNo int64) (*Holder, error) {
+	j := Job{Request: r, SourceNo: sourceNo}
+	_, h, err := j.claim(tx, reservations(draft, sourceNo, targetNo))
+	return h, err
+}
+
+// claim returns the names that the job has yet to take, each with its lender if it has one; or else the job that is in the way.
+func (j *Job) claim(tx store.Reader, names []Reservation) (missing []Reservation, _ *Holder, err error) {
 	for _, r := range names {
-		no, err := selectHolder(tx, r)
-		if err != nil {
-			return 0, err
+		if r.JobNo, err = selectHolder(tx, r); err != nil {
+			return nil, nil, err
 		}
-		switch no {
-		case 0:
-			missing = append(missing, r)
-		case jobNo:
-		default:
-			if borrows, err := jt.borrows(r, no); err != nil || !borrows {
-				return no, err
+		if r.JobNo != 0 && r.JobNo == j.No {
+			continue
+		}
+		if missing = append(missing, r); r.JobNo == 0 {
+			continue
+		}
+		if borrows, err := j.borrows(tx, r); err != nil {
+			return nil, nil, err
+		} else if !borrows {
+			other, err := ByNo(tx, r.JobNo)
+			h := &Holder{other.ID, reservedWords[r.Kind]}
+			if r.Kind == reserveDestination && r.Name[0] == '/' {
+				h.What = "a torrent that shares these files"
 			}
-			r.JobNo = no
-			missing, borrowed = append(missing, r), append(borrowed, r)
+			return nil, h, err
 		}
 	}
-	for _, r := range borrowed {
-		if err := deleteReservation(tx, r); err != nil {
-			return 0, err
-		}
+	return missing, nil, nil
+}
+
+// claim is Job.claim for all that the job reserves.
+func (jt *jobTx) claim() ([]Reservation, *Holder, error) {
+	names, err := jt.wanted()
+	if err != nil {
+		return nil, nil, err
 	}
-	for _, r := range missing {
-		r.JobNo = jobNo
-		if err := insertReservation(tx, r); err != nil {
-			if fault.Is(err, fault.Conflict) {
-				return 0, fault.Wrap(fault.Internal, err, "a name was reserved twice in one transaction")
-			}
-			return 0, err
-		}
+	return jt.row.claim(jt.rtx, names)
+}
+
+// takeName makes a name the job's, whoever has it.
+func (jt *jobTx) takeName(r Reservation) error {
+	if err := deleteReservation(jt.tx, r); err != nil {
+		return err
 	}
-	return 0, nil
+	r.JobNo = jt.row.No
+	return insertReservation(jt.tx, r)
 }
 
 // wanted are the names that the job reserves: from its definition, its preview, or the job that it follows.
 func (jt *jobTx) wanted() ([]Reservation, error) {
-	def := jt.def
+	def := jt.row.Definition
 	if def == nil {
-		preview, ok, err := previewOfJob(jt.rtx, jt.row.No)
-		if err != nil {
+		preview, _, err := previewOfJob(jt.rtx, jt.row.No)
+		if def = preview.Draft; err != nil {
 			return nil, err
 		}
-		if ok && len(preview.Draft) > 0 {
-			if def, err = parse(preview.Draft, &pb.JobDefinition{}); err != nil {
-				return nil, err
-			}
-		}
 	}
-	if def == nil && len(jt.row.Asked().Undoes) > 0 {
-		def = &pb.JobDefinition{Source: &pb.ResourceRef{ResourceId: jt.row.Asked().ResourceID}}
+	if def == nil && len(jt.row.Request.Undoes) > 0 {
+		def = &pb.JobDefinition{Source: &pb.ResourceRef{ResourceId: jt.row.Request.ResourceID}}
 	}
 	if def == nil && jt.row.ParentNo != 0 {
-		parent, commit, err := jt.parent()
+		parent, commit, err := ParentOf(jt.rtx, jt.row.ParentNo)
 		if err != nil {
 			return nil, err
 		}
@@ -132,40 +150,25 @@ func (jt *jobTx) reserveAgain() error {
 	}
 	displaced := map[int64]bool{}
 	for _, r := range names {
-		holder, err := selectHolder(jt.tx, r)
-		if err != nil {
+		if r.JobNo, err = selectHolder(jt.tx, r); err != nil {
 			return err
 		}
-		if holder == jt.row.No {
+		if r.JobNo == jt.row.No {
 			continue
 		}
-		if holder != 0 {
-			r.JobNo = holder
-			if err := deleteReservation(jt.tx, r); err != nil {
-				return err
-			}
-			displaced[holder] = true
+		if r.JobNo != 0 {
+			displaced[r.JobNo] = true
 		}
-		r.JobNo = jt.row.No
-		if err := insertReservation(jt.tx, r); err != nil {
+		if err := jt.takeName(r); err != nil {
 			return err
 		}
 	}
+	words := fmt.Sprintf("job %s is held and has taken its reservation back", jt.row.ID)
+	c := cause{what: words, detail: failure(pb.ErrorCode_ERROR_CODE_BUSY, words)}
 	for no := range displaced {
-		row, err := jobByNo(jt.tx, no)
-		if err != nil {
+		if err := jt.e.with(jt.tx, no, func(other *jobTx) error { return other.advance(decide.Displaced{}, c) }); err != nil {
 			return err
 		}
-		other, err := jt.e.load(jt.tx, row)
-		if err != nil {
-			return err
-		}
-		words := fmt.Sprintf("job %s is held and has taken its reservation back", jt.row.ID)
-		c := cause{what: words, detail: &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_BUSY, Retryable: true, Message: words}}
-		if err := other.advance(decide.Displaced{}, c); err != nil {
-			return err
-		}
-		other.done()
 	}
 	return nil
 }
@@ -179,27 +182,12 @@ func (jt *jobTx) release() error {
 }
 
 func (jt *jobTx) wakeWaiting() error {
-	after := int64(0)
-	for {
-		waiting, err := jobsWaiting(jt.tx, int32(waitReserved), after, 100)
-		if err != nil || len(waiting) == 0 {
-			return err
+	waiting, err := jobsWaiting(jt.tx, waitReserved)
+	for _, no := range waiting {
+		if err == nil && no != jt.row.No {
+			err = putRetryAt(jt.tx, no, jt.tx.Now())
+			jt.tx.Hint(jt.e.wake)
 		}
-		for _, no := range waiting {
-			after = no
-			if no == jt.row.No {
-				continue
-			}
-			row, err := jobByNo(jt.tx, no)
-			if err != nil {
-				return err
-			}
-			row.RetryAt = jt.tx.Now()
-			if err := updateJob(jt.tx, &row); err != nil {
-				return err
-			}
-		}
-		e := jt.e
-		jt.tx.Hint(e.timer.poke)
 	}
+	return err
 }

@@ -9,9 +9,6 @@ import (
 
 // selectOverdue lists the evictions of a policy whose trash is past its retention.
 func selectOverdue(tx store.Reader, policy uuid.UUID) ([]int64, error) {
-	return store.List(tx, func(row *store.Row) (no int64, err error) {
-		err = row.Scan(&no)
-		return no, err
-	}, `SELECT job_no FROM archive_jobs WHERE `+jobsql.Open+` AND `+jobsql.Evict+` AND restore = 0 AND retain_until <= ?
+	return store.Column[int64](tx, `SELECT job_no FROM archive_jobs WHERE `+jobsql.Open+` AND `+jobsql.Evict+` AND restore = 0 AND retain_until <= ?
 		AND request ->> '$.origin.policy' = ?`, tx.Now(), policy.String())
 }

@@ -50,7 +50,6 @@ type rig struct {
 	after       storetest.Failpoint
 	seen        *counts
 	checks      *preflight
-	stor        *storage
 	routes      *routes
 	routeN      int64
 	epoch       uuid.UUID
@@ -128,19 +127,6 @@ func (c *counts) Tell(tx *store.Tx, _ uuid.UUID, kind archive.AlertKind, _ strin
 	return nil
 }
 
-type storage struct {
-	mu    sync.Mutex
-	room  bool
-	asked []job.RoomRequest
-}
-
-func (s *storage) Room(_ context.Context, r job.RoomRequest) (bool, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.asked = append(s.asked, r)
-	return s.room, nil
-}
-
 type routes struct {
 	mu         sync.Mutex
 	ready      bool
@@ -172,7 +158,7 @@ func (r *routes) Reconciled(store.Reader, int64) (bool, error) {
 
 func newRig(t testing.TB) *rig {
 	t.Helper()
-	r := &rig{t: t, clk: clock.NewFake(start), checks: &preflight{}, stor: &storage{}, routes: &routes{ready: true, reconciled: true},
+	r := &rig{t: t, clk: clock.NewFake(start), checks: &preflight{}, routes: &routes{ready: true, reconciled: true},
 		seen: &counts{accepted: map[pb.JobEventKind]int{}}, epoch: uuid.New()}
 	r.db = storetest.Open(t, r.options)
 	r.boot()
@@ -199,8 +185,8 @@ func (r *rig) boot() {
 	r.queue = command.NewQueue(r.db, r.reg, command.Options{Clock: r.clk, Hub: r.hub})
 	r.eng = job.New(job.Parts{Store: r.db, Commands: r.queue, Daemons: r.reg,
 		Audit: audit.New(audit.NewKeys(secret.NewBytes([]byte(strings.Repeat("m", 32))))), Hub: r.hub, Preflight: r.checks,
-		Storage: r.stor, Routes: r.routes, People: r.seen,
-		Hold: func(store.Reader, *job.Job) (job.Hold, error) { return r.originHold, nil }}, job.Options{Clock: r.clk, Observer: r.seen, KeepProgress: 100})
+		Routes: r.routes, People: r.seen,
+		Hold: func(store.Reader, *job.Job) (job.Hold, error) { return r.originHold, nil }, Clock: r.clk, CommandRetry: 15 * time.Second, Observer: r.seen, KeepProgress: 100})
 	r.reg.SetHooks(registry.Hooks{OnRegister: r.eng.OnRegister, OnOffline: []func(*store.Tx, int64) error{r.eng.OnOffline}})
 	for _, k := range job.Kinds() {
 		r.queue.Handle(k, r.eng)

@@ -12,14 +12,11 @@ func Seeders(tx store.Reader, resourceID string) (map[int64]string, error) {
 	seeders := map[int64]string{}
 	return seeders, store.Each(tx, func(row *store.Row) error {
 		var (
-			no     int64
-			name   string
-			stored []byte
+			no      int64
+			name    string
+			summary *pb.ResourceSummary
 		)
-		if err := row.Scan(&no, &name, &stored); err != nil {
-			return err
-		}
-		summary, err := parse(stored, &pb.ResourceSummary{})
+		err := row.Scan(&no, &name, archive.Column(&summary))
 		if archive.Runs(summary.GetBackendState()) {
 			seeders[no] = name
 		}

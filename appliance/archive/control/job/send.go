@@ -25,7 +25,7 @@ func (e *Engine) MaySend(tx store.Reader, link archive.Link, row command.Row) (b
 }
 
 func (e *Engine) jobOf(tx store.Reader, row command.Row) (*jobTx, error) {
-	j, err := jobByNo(tx, row.JobNo)
+	j, err := ByNo(tx, row.JobNo)
 	if err != nil {
 		return nil, err
 	}
@@ -85,21 +85,20 @@ func (jt *jobTx) heldStep(row command.Row) (string, error) {
 		return why, err
 	}
 	if jt.expired(row) {
-		e, no := jt.e, jt.row.No
-		e.work.add(task{jobNo: no, kind: taskExpire})
+		jt.e.ask(task{jobNo: jt.row.No, kind: taskExpire})
 		return "The verification at the target is too old: it is repeated before the source is evicted.", nil
 	}
 	if jt.row.RouteNo == 0 {
 		return "", nil
 	}
-	reconciled, err := jt.e.routes.Reconciled(jt.rtx, jt.row.RouteNo)
+	reconciled, err := jt.e.o.Routes.Reconciled(jt.rtx, jt.row.RouteNo)
 	if err != nil {
 		return "", err
 	}
 	if reconciled && (row.Step != pb.JobStep_JOB_STEP_TRANSFER || row.EverSent()) {
 		return "", nil
 	}
-	ready, why, err := jt.e.routes.Ready(jt.rtx, jt.row.RouteNo)
+	ready, why, err := jt.e.o.Routes.Ready(jt.rtx, jt.row.RouteNo)
 	switch {
 	case err != nil:
 		return "", err

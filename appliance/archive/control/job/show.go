@@ -17,11 +17,9 @@ import (
 // Detail is everything that control knows of one job.
 type Detail struct {
 	Listed
-	Definition   *pb.JobDefinition // nil before ASSIGNING and in a placeholder
-	Error        *pb.ErrorDetail   // why it failed, waits or is held; nil: nothing
-	Progress     *pb.Progress      // nil before the first
-	Preview      uuid.UUID         // uuid.Nil: none
-	UndoJob      uuid.UUID         // of a refresh: the job that undoes or has undone it
+	Error        *pb.ErrorDetail // why it failed, waits or is held; nil: nothing
+	Preview      uuid.UUID       // uuid.Nil: none
+	UndoJob      uuid.UUID       // of a refresh: the job that undoes or has undone it
 	Participants []Side
 	Steps        []Step
 	Commands     []Sent // oldest first
@@ -35,8 +33,7 @@ type Detail struct {
 // Side is one participant.
 type Side struct {
 	Participant
-	Peer     Peer
-	Reported *pb.JobCursor // what the daemon said last; nil: it does not have the job, or said nothing yet
+	Peer Peer
 }
 
 // StepState is how far a step is.
@@ -57,13 +54,7 @@ type Step struct {
 	Role     pb.ParticipantRole // who executes it
 	Daemon   string             // its name
 	Attempts int                // ExecuteStep commands so far
-	Evidence *Proven            // nil: not completed
-}
-
-// Proven is the evidence of a completed step.
-type Proven struct {
-	Proof
-	Message *pb.StepEvidence
+	Evidence *Proof             // nil: not completed
 }
 
 // Sent is one command with its attempts.
@@ -75,14 +66,14 @@ type Sent struct {
 
 // Show returns one job.
 func (e *Engine) Show(ctx context.Context, id uuid.UUID) (d Detail, err error) {
-	err = e.st.View(ctx, func(tx store.Reader) error {
+	err = e.o.Store.View(ctx, func(tx store.Reader) error {
 		d, err = e.DetailIn(tx, id)
 		return err
 	})
 	if err != nil {
 		return d, err
 	}
-	d.Alerts, err = e.daemons.Alerts(ctx, registry.AlertFilter{JobNo: d.No})
+	d.Alerts, err = e.o.Daemons.Alerts(ctx, registry.AlertFilter{JobNo: d.No})
 	return d, err
 }
 
@@ -103,38 +94,20 @@ func (e *Engine) detail(tx store.Reader, row Job) (d Detail, err error) {
 	if err != nil {
 		return d, err
 	}
-	d.Definition = jt.def
-	if len(row.Error) > 0 && d.PurgeHold.Code == "" && (row.State >= stateWaiting || row.Failures > 0) {
-		// A job that goes on shows its last failure only while that counts against the step.
-		if d.Error, err = parse(row.Error, &pb.ErrorDetail{}); err != nil {
-			return d, err
-		}
+	if d.PurgeHold.Code == "" && (row.State >= stateWaiting || row.Failures > 0) {
+		d.Error = row.Error // a job that goes on shows its last failure only while that counts against the step
 	}
-	if len(row.Progress) > 0 {
-		if d.Progress, err = parse(row.Progress, &pb.Progress{}); err != nil {
-			return d, err
-		}
-	}
-	preview, ok, err := previewOfJob(tx, row.No)
-	if err != nil {
+	preview, _, err := previewOfJob(tx, row.No)
+	if d.Preview = preview.ID; err != nil {
 		return d, err
 	}
-	if ok {
-		d.Preview = preview.ID
-	}
 	for _, p := range jt.parts {
-		s := Side{Participant: p, Peer: jt.peers[p.DaemonNo]}
-		if len(p.Reported) > 0 {
-			if s.Reported, err = parse(p.Reported, &pb.JobCursor{}); err != nil {
-				return d, err
-			}
-		}
-		d.Participants = append(d.Participants, s)
+		d.Participants = append(d.Participants, Side{Participant: p, Peer: jt.peers[p.DaemonNo]})
 	}
 	if d.Steps, err = jt.steps(); err != nil {
 		return d, err
 	}
-	cmds, err := e.commands.OfJob(tx, row.No)
+	cmds, err := e.o.Commands.OfJob(tx, row.No)
 	if err != nil {
 		return d, err
 	}
@@ -144,7 +117,7 @@ func (e *Engine) detail(tx store.Reader, row Job) (d Detail, err error) {
 			return d, err
 		}
 		if c.State == command.Pending || c.State == command.Sent {
-			if s.Held, err = e.HeldBecause(tx, c); err != nil {
+			if s.Held, err = jt.held(c); err != nil {
 				return d, err
 			}
 		}
@@ -191,14 +164,8 @@ func (jt *jobTx) steps() ([]Step, error) {
 				s.Attempts++
 			}
 		}
-		for _, p := range proofs {
-			if p.Step == s.Step {
-				m, err := parse(p.Evidence, &pb.StepEvidence{})
-				if err != nil {
-					return nil, err
-				}
-				s.Evidence = &Proven{Proof: p, Message: m}
-			}
+		if p, ok := proofs[s.Step]; ok {
+			s.Evidence = &p
 		}
 		out = append(out, s)
 	}

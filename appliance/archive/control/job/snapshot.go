@@ -3,6 +3,7 @@ package job
 import (
 	"context"
 	"encoding/json"
+	"maps"
 	"sync"
 
 	"github.com/google/uuid"
@@ -23,68 +24,52 @@ const (
 	maxSnapshots     = 4
 )
 
-// partials are snapshots of which parts are missing. They belong to a connection and are worth nothing without it: a
-// registration decides anew.
+// partials are snapshots of which parts are missing. They are worth nothing without their connection: a registration decides anew.
 type partials struct {
 	mu sync.Mutex
-	m  map[int64]*collecting // by daemon
-}
-
-type collecting struct {
-	generation int64
-	m          map[uuid.UUID]*collected // by the request
+	m  map[uuid.UUID]*collected // by the request
 }
 
 // collected are the parts of one answer, joined. A broken one keeps nothing but that fact.
 type collected struct {
-	id     uuid.UUID // snapshot_id
-	next   uint32
-	bytes  int
-	broken string
-	joined *pb.JobSnapshot
+	daemonNo int64
+	id       uuid.UUID // snapshot_id
+	next     uint32
+	bytes    int
+	broken   string
+	joined   *pb.JobSnapshot
 }
-
-func (p *partials) init() { p.m = map[int64]*collecting{} }
 
 // add joins a part and returns the whole with the last one, else nil.
-func (p *partials) add(link archive.Link, m *pb.JobSnapshot) *collected {
+func (p *partials) add(daemonNo int64, m *pb.JobSnapshot) *collected {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	of := p.m[link.Daemon.No]
-	if of == nil || of.generation < link.Generation {
-		of = &collecting{generation: link.Generation, m: map[uuid.UUID]*collected{}}
-		p.m[link.Daemon.No] = of
-	}
-	if of.generation > link.Generation {
-		return nil
-	}
 	request, id := idOf(m.GetCommandId()), idOf(m.GetSnapshotId())
-	c := of.m[request]
+	c := p.m[request]
+	delete(p.m, request)
 	if c == nil || c.id != id { // a second answer discards the first
-		if c == nil && len(of.m) >= maxSnapshots {
-			return &collected{id: id, broken: "too many snapshots at once", joined: m}
+		c = &collected{daemonNo: daemonNo, id: id}
+	}
+	others := 0
+	for _, other := range p.m {
+		if other.daemonNo == daemonNo {
+			others++
 		}
-		c = &collected{id: id}
-		of.m[request] = c
 	}
-	c.join(m)
-	if !m.GetLastPart() && c.broken == "" {
-		return nil
+	if others >= maxSnapshots {
+		c.broken = "too many snapshots at once"
 	}
-	delete(of.m, request)
-	if len(of.m) == 0 {
-		delete(p.m, link.Daemon.No)
+	if c.join(m); m.GetLastPart() || c.broken != "" {
+		return c
 	}
-	return c
+	p.m[request] = c
+	return nil
 }
 
-// drop forgets the parts that came on earlier connections.
-func (p *partials) drop(daemonNo, generation int64) {
+func (p *partials) drop(daemonNo int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if of := p.m[daemonNo]; of != nil && of.generation < generation {
-		delete(p.m, daemonNo)
-	}
+	maps.DeleteFunc(p.m, func(_ uuid.UUID, c *collected) bool { return c.daemonNo == daemonNo })
 }
 
 func (c *collected) join(m *pb.JobSnapshot) {
@@ -121,34 +106,26 @@ func (c *collected) join(m *pb.JobSnapshot) {
 func (e *Engine) Snapshot(ctx context.Context, link archive.Link, m *pb.JobSnapshot) error {
 	// Asked before the part is kept: what nobody waits for takes no memory.
 	var wanted bool
-	err := e.st.View(ctx, func(tx store.Reader) (err error) {
+	err := e.o.Store.View(ctx, func(tx store.Reader) (err error) {
 		_, wanted, err = awaited(tx, link, m)
 		return err
 	})
 	if err != nil || !wanted {
 		return err
 	}
-	c := e.parts.add(link, m)
+	c := e.parts.add(link.Daemon.No, m)
 	if c == nil {
 		return nil
 	}
 	return e.update(ctx, "job_snapshot", func(tx *store.Tx) error {
-		if err := e.daemons.Fence(tx, link); err != nil {
+		if err := e.o.Daemons.Fence(tx, link); err != nil {
 			return err
 		}
 		row, wanted, err := awaited(tx, link, m)
 		if err != nil || !wanted {
 			return err
 		}
-		jt, err := e.ofCommand(tx, row)
-		if err != nil {
-			return err
-		}
-		if err := jt.snapshot(link, row, c); err != nil {
-			return err
-		}
-		jt.done()
-		return nil
+		return e.ofCommand(tx, row, func(jt *jobTx) error { return jt.snapshot(link, row, c) })
 	})
 }
 
@@ -169,12 +146,11 @@ func (jt *jobTx) snapshot(link archive.Link, request command.Row, c *collected) 
 	snap := decide.Snapshot{Epoch: idOf(c.joined.GetStateEpoch()), Complete: c.broken == "" && c.joined.GetLastPart(),
 		Events: c.joined.GetEvents(), Commands: c.joined.GetCommands(), Evidence: c.joined.GetEvidence(),
 		Failed: c.joined.GetError().GetCode()}
-	var k *decide.Cursor
-	if c.joined.GetCursor() != nil {
-		var err error
-		if k, err = cursorOf(c.joined.GetCursor()); err != nil {
-			return err
-		}
+	k, err := cursorOf(c.joined.GetCursor())
+	if err != nil {
+		return err
+	}
+	if k != nil {
 		snap.Cursor = *k
 	}
 	known, err := jt.known(link)
@@ -205,13 +181,13 @@ func (jt *jobTx) snapshot(link archive.Link, request command.Row, c *collected) 
 	if checked.Defect != "" {
 		in := decide.Input{Job: &jt.view, Role: role, K: k, Snapshot: request.ID}
 		out := decide.SnapshotFailed(in, checked)
-		return jt.apply(out, cause{what: "a snapshot is invalid: " + checked.Defect, input: &in})
+		return jt.apply(out, cause{what: "a snapshot is invalid: " + checked.Defect})
 	}
 	for _, ev := range checked.Events {
 		if err := jt.happened(jt.part(role), ev); err != nil {
 			return err
 		}
-		jt.tx.AfterCommit(func() { jt.e.observer.Accepted(ev.GetKind()) })
+		jt.tx.AfterCommit(func() { jt.e.o.Observer.Accepted(ev.GetKind()) })
 	}
 	if seen := checked.CommitSeen; seen != nil {
 		if err := jt.advance(*seen, cause{what: "a snapshot shows the commit flag"}); err != nil {
@@ -224,22 +200,18 @@ func (jt *jobTx) snapshot(link archive.Link, request command.Row, c *collected) 
 // known is what control holds of the job beside a snapshot.
 func (jt *jobTx) known(link archive.Link) (decide.Known, error) {
 	out := decide.Known{Epoch: link.Epoch, Evidence: map[pb.JobStep]*pb.StepEvidence{}}
-	rows, err := selectEvents(jt.rtx, jt.row.No)
+	rows, err := selectEvents(jt.rtx, jt.row.No, 0)
 	if err != nil {
 		return out, err
 	}
 	for _, r := range rows {
-		m, err := parse(r.Message, &pb.JobEvent{})
-		if err != nil {
-			return out, err
-		}
 		if p := jt.at(r.DaemonNo); p != nil {
-			out.Events = append(out.Events, decide.Stored{Role: p.Role, Message: m})
+			out.Events = append(out.Events, decide.Stored{Role: p.Role, Message: r.Message})
 		}
 	}
 	proofs, err := jt.proofs()
 	for step, p := range proofs {
-		out.Evidence[step] = p.evidence
+		out.Evidence[step] = p.Message
 	}
 	return out, err
 }

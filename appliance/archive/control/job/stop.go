@@ -61,14 +61,14 @@ func (j *Job) stop() Stop {
 // tellStop tells people of a job that has just failed or come to be held.
 func (jt *jobTx) tellStop(was *Job) error {
 	if j := &jt.row; j.held() && !was.held() || j.failed() && !was.failed() {
-		return jt.e.people.Stopped(jt.tx, j.stop())
+		return jt.e.o.People.Stopped(jt.tx, j.stop())
 	}
 	return nil
 }
 
 // Stops lists up to limit jobs: those that are held or lack space, then those that have failed since the time and were not redone; newest first.
 func (e *Engine) Stops(ctx context.Context, since time.Time, limit int) (list []Stop, err error) {
-	err = e.st.View(ctx, func(tx store.Reader) error {
+	err = e.o.Store.View(ctx, func(tx store.Reader) error {
 		list, err = selectStops(tx, since, limit)
 		return err
 	})
@@ -77,7 +77,7 @@ func (e *Engine) Stops(ctx context.Context, since time.Time, limit int) (list []
 
 // Find reads a job's row alone. It is zero if there is none.
 func (e *Engine) Find(ctx context.Context, id uuid.UUID) (j Job, err error) {
-	err = e.st.View(ctx, func(tx store.Reader) (err error) {
+	err = e.o.Store.View(ctx, func(tx store.Reader) (err error) {
 		j, _, err = jobByID(tx, id)
 		return err
 	})

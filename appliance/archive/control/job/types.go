@@ -1,6 +1,7 @@
 package job
 
 import (
+	"cmp"
 	"encoding/json"
 	"time"
 
@@ -22,10 +23,10 @@ type Job struct {
 	TargetNo    int64
 	RouteNo     int64
 	Title       string
-	Request     string // JSON of a Request
-	Placeholder bool   // made for a job that only a daemon knew
-	Definition  []byte // deterministic JobDefinition; nil before ASSIGNING and in a placeholder
-	Digest      string // its SHA-256
+	Request     Request           // zero in a placeholder, which nobody asked for
+	Placeholder bool              // made for a job that only a daemon knew
+	Definition  *pb.JobDefinition // nil before ASSIGNING and in a placeholder
+	Digest      string            // its SHA-256
 
 	State      pb.JobState
 	Kept       pb.JobState // WAITING: where it returns to
@@ -33,7 +34,7 @@ type Job struct {
 	WaitDetail string
 	RetryAt    time.Time   // next try of a job that time ends the wait of
 	Outcome    pb.JobState // CANCELLING: CANCELLED or FAILED
-	Error      []byte      // ErrorDetail
+	Error      *pb.ErrorDetail
 
 	Revision  int64
 	Sequence  int64 // of the last event
@@ -45,8 +46,8 @@ type Job struct {
 	Committed bool
 	Undone    bool // a participant has undone its part
 
-	Progress    []byte // Progress of the last event that had one
-	Permille    int    // overall progress as displayed
+	Progress    *pb.Progress // of the last event that had one
+	Permille    int          // overall progress as displayed
 	MovedAt     time.Time
 	RetainUntil time.Time // EVICT: earliest PURGE
 	Restore     decide.Restore
@@ -58,13 +59,8 @@ type Job struct {
 	EndedAt     time.Time
 }
 
-// Asked is what was asked for; zero in a placeholder, which nobody asked for.
-func (j Job) Asked() (r Request) {
-	if json.Unmarshal([]byte(j.Request), &r) != nil {
-		return Request{}
-	}
-	return r
-}
+// Why is what the job waits for, or else its error; it may be empty.
+func (j *Job) Why() string { return cmp.Or(j.WaitDetail, j.Error.GetMessage()) }
 
 // Participant is one row of participants: the cursor of a daemon as control knows it (P of archive 4.1), and what
 // the daemon last said (K).
@@ -81,63 +77,50 @@ type Participant struct {
 	CommitDigest      string // of the commit evidence
 	Assigned          bool   // acknowledged
 	WoundDown         bool
-	Closed            bool  // CloseJob or ABANDON acknowledged
-	Absent            bool  // it last said that it does not have the job
-	Resuming          bool  // a person resumed the job, and this one has not followed
-	Expecting         bool  // after a go-ahead, until the next event has come
-	Decided           int64 // generation under which the job was decided (archive 4.1); 0: not decided
-	Reported          []byte
+	Closed            bool          // CloseJob or ABANDON acknowledged
+	Absent            bool          // it last said that it does not have the job
+	Resuming          bool          // a person resumed the job, and this one has not followed
+	Expecting         bool          // after a go-ahead, until the next event has come
+	Decided           int64         // generation under which the job was decided (archive 4.1); 0: not decided
+	Reported          *pb.JobCursor // nil: it does not have the job, or has said nothing yet
 	ReportedAt        time.Time
 	Epoch             uuid.UUID // state epoch of the database that Reported came from
 }
 
 // Peer is what the engine looks at of a daemon's row.
 type Peer struct {
-	No             int64
-	ID             uuid.UUID
-	Name           string
-	Generation     int64
-	Online         bool
-	Paused         bool
-	Limits         []byte // pb.Limits as negotiated last
-	Minor          uint32 // advertised
-	RegisteredAt   time.Time
-	LastSeenAt     time.Time
-	GenerationUsed int64
-	ClockSkewMS    int64 // how far its clock is ahead; for explanations alone
+	No           int64
+	ID           uuid.UUID
+	Name         string
+	Generation   int64
+	Online       bool
+	Paused       bool
+	Limits       *pb.Limits // as negotiated last
+	Minor        uint32     // advertised
+	RegisteredAt time.Time
+	LastSeenAt   time.Time
+	ClockSkewMS  int64 // how far its clock is ahead; for explanations alone
 }
 
 func (p Peer) mismatch() string { return archive.Mismatch(p.Name, p.Minor, archive.Minor) }
 
 // Stored is one row of events.
 type Stored struct {
-	JobNo     int64
-	Sequence  int64
-	EventID   uuid.UUID
-	DaemonNo  int64
-	CommandNo int64
-	Kind      pb.JobEventKind
-	Message   []byte // deterministic JobEvent
-	At        time.Time
+	DaemonNo int64
+	Message  *pb.JobEvent
 }
 
 // Aside is an event that waits for the acknowledgement of its command (archive 2.8).
 type Aside struct {
-	No         int64
-	JobNo      int64
-	DaemonNo   int64
 	Generation int64
-	Sequence   int64
-	Message    []byte
+	Message    *pb.JobEvent
 }
 
 // Proof is the evidence of one completed step.
 type Proof struct {
-	JobNo     int64
-	Step      pb.JobStep
 	CommandNo int64
 	SHA256    string
-	Evidence  []byte // deterministic StepEvidence
+	Message   *pb.StepEvidence
 	At        time.Time
 }
 
@@ -177,7 +160,6 @@ const (
 	EntryWithdrawn = "withdrawn"
 	EntryStep      = "step"
 	EntryRefused   = "refused"
-	EntryDropped   = "dropped"
 	EntryEvidence  = "evidence"
 	EntryReconcile = "reconcile"
 	EntrySnapshot  = "snapshot"
@@ -193,9 +175,8 @@ const (
 type Preview struct {
 	No      int64
 	ID      uuid.UUID
-	Request string
-	State   string // running, passed or failed
-	Draft   []byte // JobDefinition without job_id and created_at
+	Request Request
+	State   string            // running, passed or failed
+	Draft   *pb.JobDefinition // without job_id and created_at
 	JobNo   int64
-	Error   []byte
 }

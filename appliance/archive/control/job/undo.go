@@ -18,7 +18,7 @@ import (
 
 // IsRefresh reports a refresh that is not a repair.
 func (j *Job) IsRefresh() bool {
-	asked := j.Asked()
+	asked := j.Request
 	return asked.Refresh && asked.Mend == ""
 }
 
@@ -93,21 +93,21 @@ func (jt *jobTx) undoRequest() (r Request, err error) {
 		return r, err
 	}
 	target := jt.peers[jt.row.TargetNo]
-	resource := jt.def.GetTree().GetRefresh().GetResourceId()
+	resource := jt.row.Definition.GetTree().GetRefresh().GetResourceId()
 	// Waiting would not do: a running refresh is missing from the list below, and an eviction would purge its trash first.
 	holder, err := selectHolder(jt.rtx, Reservation{DaemonNo: target.No, Kind: reserveResource, Name: resource})
 	if err != nil {
 		return r, err
 	}
 	if holder != 0 {
-		other, err := jobByNo(jt.rtx, holder)
+		other, err := ByNo(jt.rtx, holder)
 		if err != nil {
 			return r, err
 		}
 		return r, fault.New(fault.Conflict, "job %s is using the copy: let it end, or cancel or restore it first", other.ID)
 	}
 	r = Request{Operation: pb.JobOperation_JOB_OPERATION_ADOPT, Source: target.ID, Target: target.ID, ResourceID: resource,
-		Destination: jt.def.GetDestination()}
+		Destination: jt.row.Definition.GetDestination()}
 	r.Undoes, err = selectRefreshesSince(jt.rtx, &jt.row, resource)
 	return r, err
 }
@@ -117,7 +117,7 @@ func (jt *jobTx) explainUndo(x *telling, d Detail) {
 	if d.UndoJob != uuid.Nil {
 		x.say("This refresh is undone by job %s.", d.UndoJob.String())
 	}
-	undone := d.Asked().Undoes
+	undone := d.Request.Undoes
 	if len(undone) == 0 || jt.row.State != stateCompleted {
 		return
 	}

@@ -17,7 +17,7 @@ import (
 func (pl *planner) underWay(c *copies.Content) (outcome, bool) {
 	switch j, ok := pl.jobOn(c); {
 	case ok && !j.trash:
-		return waitf("job %s is working on it", j.id), true
+		return pl.behind(j), true
 	case ok && (c.Independent() < pl.p.Rule.Copies || len(pl.missing(&pl.p.Rule, c)) > 0):
 		if c.Independent() == 0 {
 			return j.blocksCopy(), true
@@ -28,11 +28,11 @@ func (pl *planner) underWay(c *copies.Content) (outcome, bool) {
 		}
 		return outcome{}, true
 	}
-	if open := pl.transfers.ofTree(c); len(open) > 0 {
-		return waitf("job %s is working on it", open[0].id), true
-	}
 	for _, a := range pl.attempts[c.Key] {
 		if a.state == batch.Running {
+			if j, ok := pl.transferOf(c); ok {
+				return pl.behind(j), true
+			}
 			return waitf("its job is ending"), true
 		}
 		if no := pl.unlisted(a, c); no != 0 && pl.machines[no] != nil {
@@ -42,6 +42,47 @@ func (pl *planner) underWay(c *copies.Content) (outcome, bool) {
 		}
 	}
 	return outcome{}, false
+}
+
+// transferOf finds a job that reads or writes a copy of a folder, which may have been in another state when that began.
+func (w *world) transferOf(c *copies.Content) (openJob, bool) {
+	for _, x := range c.Copies {
+		if j, ok := w.reserved[spotOf(x)]; ok && !j.evicts {
+			return j, true
+		}
+	}
+	return openJob{}, false
+}
+
+// behind says what a job waits for if that may take long, as a disk in a drawer does.
+func (w *world) behind(j openJob) outcome {
+	o := waitf("job %s is working on it", j.id)
+	if obstacle := w.obstacle(j); obstacle != "" {
+		o = waitf("job %s waits for %s", j.id, obstacle)
+	}
+	o.awaits = w.machines[j.targetNo]
+	return o
+}
+
+func (w *world) obstacle(j openJob) string {
+	for _, no := range []int64{j.targetNo, j.sourceNo} {
+		switch m := w.machines[no]; {
+		case m == nil:
+		case m.Away.Disk:
+			return "the disk of daemon " + m.Name
+		case !m.Online:
+			return "daemon " + m.Name + ", which is offline"
+		}
+	}
+	switch {
+	case j.held:
+		return "a user's decision"
+	case j.wait == pb.WaitReason_WAIT_REASON_NO_SPACE:
+		return "space on a full disk"
+	case j.wait == pb.WaitReason_WAIT_REASON_ROUTE_NOT_READY:
+		return "a connection between its daemons"
+	}
+	return ""
 }
 
 func (j openJob) blocksCopy() outcome {

@@ -84,7 +84,6 @@ func (pl *planner) updateCopy(c *copies.Content, from *copies.Copy, old copies.M
 	}
 	s.Request.AddOnly = true
 	if from != source {
-		s.Request.FromCopy = true
 		if !copied && !slices.ContainsFunc(c.Relations, func(r *copies.Relation) bool { return r.Copy == old.Copy && r.Same > 0 }) {
 			return problemf("%s", other)
 		}

@@ -86,9 +86,9 @@ func (pl *planner) giveUp(c *copies.Content) outcome {
 	if o, stays := pl.staysRestored(source); stays {
 		return o
 	}
-	if pl.p.Rule.ReviewEvictions && !isTorrent(c) {
-		return problemf("the source is not evicted: since the upgrade, the ignore patterns apply neither inside .git nor with ? or […] to "+
-			"letters such as é; check them, and run `signalbox policies enable %s`", pl.p.Name)
+	if pl.p.Rule.ReviewEvictions {
+		return problemf("the source is not evicted: since the upgrade, the policy takes cross-seeded torrents as a group, and its ignore patterns "+
+			"apply neither inside .git nor with ? or […] to letters such as é; check that, and run `signalbox policies enable %s`", pl.p.Name)
 	}
 	if pl.clockBehind {
 		o := waitf("the source stays while the server's clock is behind")
@@ -111,8 +111,11 @@ func (pl *planner) giveUp(c *copies.Content) outcome {
 	if pl.purgedTorrents[spotOf(source)] {
 		return waitf("it was added again after its eviction, so the source stays until you evict it %s", term.ByEviction)
 	}
-	if pl.restoredSources.has(source) {
+	if pl.restoredSources[spotOf(source)] {
 		return waitf("a user has restored it, so the source stays until you evict it %s", term.ByEviction)
+	}
+	if j, ok := pl.transferOf(c); ok {
+		return pl.behind(j)
 	}
 	if o, held := pl.held(c, evict, 0); held {
 		return o
@@ -251,7 +254,7 @@ func (pl *planner) admits(c *copies.Content, it *batch.Item) bool {
 		if _, held := pl.heldAfterRestore(c); held {
 			return false
 		}
-		if pl.p.Rule.ReviewEvictions && !isTorrent(c) {
+		if pl.p.Rule.ReviewEvictions {
 			return false
 		}
 		_, stays := pl.staysRestored(pl.p.source(c))

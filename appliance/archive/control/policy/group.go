@@ -13,14 +13,10 @@ import (
 	"signalbox/store"
 )
 
-// takesGroups reports whether the policy covers and evicts whole groups. One that has been enabled since before there were groups
-// does not. A disabled one does, so that its dry run shows what enabling it confirms.
-func (p *Policy) takesGroups() bool { return p.Rule.Groups || !p.Enabled }
-
 // selects reports whether a copy at the source is the policy's: chosen by the rule, or in a group with one that is
 // and not excluded.
 func (p *Policy) selects(x *copies.Copy) bool {
-	return p.Rule.Selection.Fits(x.Summary) || p.takesGroups() && p.selectsMember(x) && !p.Rule.Selection.Excludes(x.Summary)
+	return p.Rule.Selection.Fits(x.Summary) || p.selectsMember(x) && !p.Rule.Selection.Excludes(x.Summary)
 }
 
 func (p *Policy) selectsMember(x *copies.Copy) bool {
@@ -79,9 +75,6 @@ func contentWithGroup(tx store.Reader, key string) (*copies.Content, error) {
 // awaitGroup keeps a source until every member of its group can go too. Those that the policy covers only as members go first,
 // since it would not cover them afterwards.
 func (pl *planner) awaitGroup(source *copies.Copy) (outcome, bool) {
-	if !pl.p.takesGroups() {
-		return outcome{}, false
-	}
 	fits := pl.p.Rule.Selection.Fits
 	for _, m := range source.Members {
 		if pl.p.source(m.Content) != m.Copy {
@@ -178,26 +171,4 @@ func sharedNotes(decisions []Decision) term.Sentences {
 		return nil
 	}
 	return term.Sentences{term.Say("files that torrents share count once, which takes an estimated %s off the totals", human.Size(bytes))}
-}
-
-// groupNotes says what an old policy would take on if it were enabled again.
-func (pl *planner) groupNotes() (notes term.Sentences) {
-	if pl.p.takesGroups() {
-		return nil
-	}
-	var names []string
-	for _, c := range pl.contents {
-		x := c.At(pl.machine(pl.p.Rule.Source).No)
-		if x == nil || len(x.Members) == 0 {
-			continue
-		}
-		if fits := pl.p.Rule.Selection.Fits(x.Summary); fits && pl.p.Rule.GiveUp != nil || !fits && pl.p.selectsMember(x) {
-			names = append(names, c.Name)
-		}
-	}
-	if len(names) == 0 {
-		return nil
-	}
-	return append(notes, term.Say("the policy was enabled before it could take torrents that share files as one group. Enabling it again applies "+
-		"its whole rule to %s, such as %s; disable it first to see that as a dry run", human.Count(len(names), "such torrent"), names[0]))
 }

@@ -13,7 +13,7 @@ func TestAGroupCountsOnceInAnyOrder(t *testing.T) {
 	for _, order := range []string{"season twin e1 e2", "e1 e2 season twin", "e1 twin e2 season"} {
 		for _, step := range []string{"transfer box>attic", "evict box>attic"} {
 			s := newScene()
-			s.contents, s.rule.Copies, s.rule.GiveUp, s.rule.Groups = []*copies.Content{}, 1, &GiveUp{}, true
+			s.contents, s.rule.Copies, s.rule.GiveUp = []*copies.Content{}, 1, &GiveUp{}
 			for name := range strings.FieldsSeq(order) {
 				c := s.content(name)
 				c.Bytes, s.put(c, box).Summary.GroupMembers = sizes[name], strings.Fields(members[name])

@@ -1,8 +1,6 @@
 package policy
 
 import (
-	"time"
-
 	"github.com/google/uuid"
 
 	"signalbox/appliance/held"
@@ -25,19 +23,6 @@ func clearRestored(tx *store.Tx, policies []int64) error {
 		}
 	}
 	return nil
-}
-
-func selectRestored(tx store.Reader) (map[int64]time.Time, error) {
-	all := map[int64]time.Time{}
-	return all, store.Each(tx, func(row *store.Row) error {
-		var (
-			no int64
-			at time.Time
-		)
-		err := row.Scan(&no, &at)
-		all[no] = at
-		return err
-	}, `SELECT batch_no, restored_at FROM archive_policies WHERE restored_at IS NOT NULL`)
 }
 
 // selectHeldStates leaves out a skip that a retry of the policy has ended.
@@ -69,17 +54,6 @@ func insertHeld(tx *store.Tx, due []dueEviction) error {
 	return nil
 }
 
-// setPresence leaves an eviction alone that a user has decided meanwhile.
-func setPresence(tx *store.Tx, states map[heldKey]string) error {
-	for key, state := range states {
-		if _, err := tx.Exec(`UPDATE archive_held_evictions SET state = ? WHERE content = ? AND batch_no = ? AND state IN ('held', 'absent')`,
-			state, key.content, key.policyNo); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 func decideHeld(tx *store.Tx, id uuid.UUID, state string) error {
 	res, err := tx.Exec(`UPDATE archive_held_evictions SET state = ?, changed_at = ? WHERE id = ? AND state = 'held'`, state, tx.Now(), id)
 	if err == nil && res.RowsAffected() == 0 {
@@ -88,11 +62,15 @@ func decideHeld(tx *store.Tx, id uuid.UUID, state string) error {
 	return err
 }
 
+// selectHeld leaves out content that the source no longer lists. Its hold is kept, because a disk may only be unmounted.
 func selectHeld(tx store.Reader) ([]held.Item, error) {
 	return store.All(tx, func(row *store.Row) (held.Item, error) {
 		it := held.Item{Kind: held.Eviction}
 		err := row.Scan(&it.ID, &it.Name, &it.Detail, &it.DueAt)
 		return it, err
 	}, `SELECT h.id, h.name, 'by policy ' || p.name, h.changed_at
-		FROM archive_held_evictions h CROSS JOIN archive_policies p USING (batch_no) WHERE h.state = 'held'`)
+		FROM archive_held_evictions h CROSS JOIN archive_policies p USING (batch_no) WHERE h.state = 'held'
+			AND (unhex(p.rule ->> 'source', '-'), substr(h.content, instr(h.content, ':') + 1)) IN (SELECT d.id, name.value
+				FROM daemons d JOIN daemon_resources r USING (daemon_no), json_each(json_array(r.tree, r.infohash_v1, r.infohash_v2)) name
+				WHERE NOT r.absent)`)
 }

@@ -3,7 +3,6 @@ package policy
 import (
 	"context"
 	"strings"
-	"time"
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/backups"
@@ -24,9 +23,6 @@ func loadPolicies(tx store.Reader) (w *world, err error) {
 	if w.listed, err = selectListed(tx); err != nil {
 		return w, err
 	}
-	if w.restore.since, err = selectRestored(tx); err != nil {
-		return w, err
-	}
 	w.machines, err = batch.Machines(tx)
 	return w, err
 }
@@ -39,7 +35,7 @@ func (w *world) loadHistory(tx store.Reader, key string) (err error) {
 	if w.givenUp, err = selectGivenUp(tx, key); err != nil {
 		return err
 	}
-	if w.restore.evictions, err = selectHeldStates(tx, key); err != nil {
+	if w.holds, err = selectHeldStates(tx, key); err != nil {
 		return err
 	}
 	if w.members, err = selectMembers(tx, key); err != nil {
@@ -48,13 +44,10 @@ func (w *world) loadHistory(tx store.Reader, key string) (err error) {
 	if w.absent, err = copies.Absences(tx, key); err != nil {
 		return err
 	}
-	if w.transfers, err = selectOpenTransfers(tx); err != nil {
-		return err
-	}
 	if w.restores, err = backups.RestoredSince(tx, w.now.Add(-restoredStays)); err != nil {
 		return err
 	}
-	w.open, err = selectOpenJobs(tx)
+	w.open, w.reserved, err = selectOpenJobs(tx)
 	return err
 }
 
@@ -77,7 +70,7 @@ func (s *Service) load(ctx context.Context, first func(store.Reader, *world) err
 			return err
 		}
 		w.setRoutes(routes)
-		w.roots, w.measured = map[int64][]*pb.StorageEntry{}, map[int64]time.Time{}
+		w.roots = map[int64][]*pb.StorageEntry{}
 		w.unhashed, w.capabilities = map[int64]inventory.Unhashed{}, map[int64][]string{}
 		for no := range w.machines {
 			can, err := registry.DaemonCapabilities(tx, no)
@@ -95,7 +88,6 @@ func (s *Service) load(ctx context.Context, first func(store.Reader, *world) err
 			for _, e := range list {
 				if e.Entry.GetRootKind() == pb.RootKind_ROOT_KIND_CONTENT {
 					w.roots[no] = append(w.roots[no], e.Entry)
-					w.measured[no] = e.SeenAt
 				}
 			}
 		}
@@ -114,11 +106,9 @@ func (s *Service) load(ctx context.Context, first func(store.Reader, *world) err
 		if w.commits, err = batch.SelectCommits(tx); err != nil {
 			return err
 		}
-		evictions, err := selectPastEvictions(tx)
-		if err != nil {
+		if w.restoredSources, err = selectRestoredSources(tx); err != nil {
 			return err
 		}
-		w.restoredSources = newRestoredSources(evictions)
 		if w.purgedTorrents, err = selectPurgedTorrents(tx); err != nil {
 			return err
 		}

@@ -119,7 +119,7 @@ func (s *Service) stale(w *world) (daemons []*batch.Machine, next time.Time) {
 				continue
 			}
 			at := lookAt(p, w.listed[m.No])
-			if restored := w.restore.since[p.No]; w.listed[m.No].Before(restored) && !restored.After(w.now) {
+			if w.listed[m.No].Before(p.restoredAt) && !p.restoredAt.After(w.now) {
 				at = w.now
 			}
 			if retry := s.failedLook[m.No].Add(min(afterFailedLook, p.Rule.Every)); retry.After(at) {

@@ -70,8 +70,6 @@ type Decision struct {
 	targetNo  int64       // that has no space
 	corrupt   bool        // one of its copies is
 	backup    string      // of the row of a backup: its two ends
-
-	behind *openTransfer // as in outcome
 }
 
 // Plan is what a policy would do now.
@@ -236,10 +234,9 @@ type outcome struct {
 	retryAt time.Time
 
 	calledOff bool
-	kind      TroubleKind // of the problem
-	targetNo  int64       // that has no space
-
-	behind *openTransfer // the interrupted one that it waits for
+	kind      TroubleKind    // of the problem
+	targetNo  int64          // that has no space
+	awaits    *batch.Machine // the target of the job that it waits for
 }
 
 func problemf(format string, args ...any) outcome {
@@ -261,11 +258,11 @@ func (pl *planner) decide(c *copies.Content) Decision {
 		o, comparing = pl.next(c), false
 	}
 	d.comparing, d.lacksCopy = comparing, pl.lacksCopy(c)
-	if s := o.step; s != nil && !s.Target.Online && s.Target.Away.Allowed > 0 { // its absence has a limit of its own
-		d.lacksCopy = false
+	target := o.awaits
+	if o.step != nil {
+		target = o.step.Target
 	}
-	d.behind = o.behind
-	if pl.awaitsRemovable(o.behind) {
+	if target != nil && !target.Online && target.Away.Allowed > 0 { // its absence has a limit of its own
 		d.lacksCopy = false
 	}
 	if s := o.step; s != nil && !isTorrent(c) {
@@ -280,7 +277,7 @@ func (pl *planner) decide(c *copies.Content) Decision {
 	}
 	d.Step, d.RetryAt, d.CalledOff = o.step, o.retryAt, o.calledOff
 	if d.Step != nil {
-		d.Step.Request.Origin = job.Origin{Batch: pl.p.ID, Policy: pl.p.ID, Reason: "policy " + pl.p.Name + ": " + o.why, Groups: pl.p.Rule.Groups}
+		d.Step.Request.Origin = job.Origin{Batch: pl.p.ID, Policy: pl.p.ID, Reason: "policy " + pl.p.Name + ": " + o.why}
 		pl.bringing[spot{d.Step.Target.No, c.Key}] = d.Step.Request.Operation == transfer
 		pl.promised[spot{d.Step.Target.No, d.Step.Root}] += d.Step.Bytes
 		o.why += pl.countShared(c, d.Step)
@@ -366,15 +363,9 @@ func (pl *planner) lacksEvicted(c *copies.Content) bool {
 
 // next finds the one next step: copies first, and only then the source.
 func (pl *planner) next(c *copies.Content) outcome {
-	o, busy := pl.underWay(c)
-	if !busy {
-		o = pl.wanted(c)
+	if o, busy := pl.underWay(c); busy {
+		return o
 	}
-	return pl.behindTransfers(c, o, busy)
-}
-
-// wanted is the next step if no job is in the way.
-func (pl *planner) wanted(c *copies.Content) outcome {
 	if c.Independent() == 0 {
 		return pl.nothingSound(c)
 	}

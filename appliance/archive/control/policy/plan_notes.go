@@ -32,7 +32,6 @@ func (pl *planner) notes(covered int) term.Sentences {
 		}
 		notes.Add(r.chosen().Gaps(source.Name, pl.unhashed[source.No], listed)...)
 	}
-	notes = append(notes, pl.groupNotes()...)
 	if n := len(r.On) + len(pl.others); r.GiveUp != nil && n < r.Copies {
 		notes = append(notes, term.Say("no source can be evicted: %s must stay, and the other daemons can hold %d", copiesText(r.Copies), n))
 	}

@@ -1,7 +1,6 @@
 package policy
 
 import (
-	"cmp"
 	"time"
 
 	"signalbox/appliance/archive"
@@ -15,14 +14,11 @@ import (
 // selectPolicies reads all of them, oldest first.
 func selectPolicies(tx store.Reader) ([]*Policy, error) {
 	return store.All(tx, func(row *store.Row) (*Policy, error) {
-		p, rule, troubles := &Policy{}, "", ""
-		if err := row.Scan(&p.No, &p.ID, &p.Name, &rule, &p.Revision, &p.Enabled, &p.Unmet, &p.UnmetWhy, &p.UnmetSince, &p.CreatedAt,
-			&p.UpdatedAt, &p.CreatedBy, &troubles, &p.InterruptedAt, &p.ReviewIgnore); err != nil {
-			return nil, err
-		}
-		return p, cmp.Or(store.FromJSON(rule, &p.Rule), store.FromJSON(troubles, &p.troubles))
+		p := &Policy{}
+		return p, row.Scan(&p.No, &p.ID, &p.Name, store.JSON(&p.Rule), &p.Revision, &p.Enabled, &p.Unmet, &p.UnmetWhy, &p.UnmetSince, &p.CreatedAt,
+			&p.UpdatedAt, &p.CreatedBy, store.JSON(&p.troubles), &p.InterruptedAt, &p.ReviewIgnore, &p.restoredAt)
 	}, `SELECT batch_no, b.id, p.name, p.rule, p.revision, p.enabled, p.unmet, p.unmet_why, p.unmet_since, b.created_at, p.updated_at,
-		b.created_by, p.troubles, p.interrupted_at, p.review_ignore
+		b.created_by, p.troubles, p.interrupted_at, p.review_ignore, p.restored_at
 		FROM archive_policies p JOIN archive_batches b USING (batch_no) ORDER BY batch_no`)
 }
 
@@ -32,18 +28,10 @@ func anyEnabled(tx store.Reader) (found bool, err error) {
 }
 
 func putPolicy(tx *store.Tx, p *Policy) error {
-	rule, err := store.JSONText(p.Rule)
-	if err != nil {
-		return err
-	}
-	troubles, err := store.JSONText(p.troubles)
-	if err != nil {
-		return err
-	}
-	_, err = tx.Exec(`INSERT INTO archive_policies (batch_no, name, rule, revision, enabled, unmet, unmet_why, unmet_since, updated_at, troubles)
+	_, err := tx.Exec(`INSERT INTO archive_policies (batch_no, name, rule, revision, enabled, unmet, unmet_why, unmet_since, updated_at, troubles)
 		VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10) ON CONFLICT (batch_no) DO UPDATE SET rule = ?3, revision = ?4, enabled = ?5, unmet = ?6,
 		unmet_why = ?7, unmet_since = ?8, updated_at = ?9, troubles = ?10, interrupted_at = ?11, review_ignore = ?12`,
-		p.No, p.Name, rule, p.Revision, p.Enabled, p.Unmet, p.UnmetWhy, p.UnmetSince, p.UpdatedAt, troubles, p.InterruptedAt, p.ReviewIgnore)
+		p.No, p.Name, store.JSON(p.Rule), p.Revision, p.Enabled, p.Unmet, p.UnmetWhy, p.UnmetSince, p.UpdatedAt, store.JSON(p.troubles), p.InterruptedAt, p.ReviewIgnore)
 	return err
 }
 
@@ -98,40 +86,43 @@ func selectAttempts(tx store.Reader, key string) (map[string][]attempt, error) {
 
 // selectPurgedTorrents finds the daemons that each torrent has been evicted from for good.
 func selectPurgedTorrents(tx store.Reader) (map[spot]bool, error) {
-	all := map[spot]bool{}
-	return all, store.Each(tx, func(row *store.Row) error {
-		var at spot
-		err := row.Scan(&at.daemonNo, &at.path)
-		all[at] = true
-		return err
-	}, `SELECT coalesce(j.source_daemon_no, 0), j.request ->> 'resource_id' FROM archive_jobs j
+	return selectSpots(tx, `SELECT coalesce(j.source_daemon_no, 0), j.request ->> 'resource_id' FROM archive_jobs j
 		WHERE j.`+jobsql.Evict+` AND j.`+jobsql.Completed+` AND j.request ->> 'resource_id' GLOB 'torrent:*'`)
 }
 
 // sqlBroughtBack selects the transfers by which a user has brought a folder back to where it was evicted from. Its ID at the target
 // is only in the evidence. A restore of versions, whose ID has a time, brings back only a part.
 const sqlBroughtBack = `SELECT DISTINCT j.job_no, e.resource_id FROM archive_jobs j
-		CROSS JOIN archive_evidence proof ON proof.job_no = j.job_no AND proof.step = ?2
+		CROSS JOIN archive_evidence proof ON proof.job_no = j.job_no AND proof.step = ?
 		CROSS JOIN (SELECT source_daemon_no AS daemon_no, request ->> 'resource_id' AS resource_id, min(job_no) AS first_no FROM archive_jobs
 			WHERE ` + jobsql.Evict + ` AND committed = 1 AND request ->> 'resource_id' LIKE 'tree:%' GROUP BY 1, 2) e
 		ON e.daemon_no = j.target_daemon_no AND e.first_no < j.job_no AND instr(proof.evidence, CAST(e.resource_id AS BLOB)) > 0
 	WHERE j.` + jobsql.Transfer + ` AND j.committed = 1 AND j.request ->> 'resource_id' GLOB 'tree:*'
 		AND j.request ->> 'resource_id' NOT GLOB '*@*' AND j.request -> 'mend' IS NULL AND ` + copies.SQLByHand
 
-// selectPastEvictions reads them from the first that was restored, in order. A transfer back counts as a restored eviction.
-func selectPastEvictions(tx store.Reader) ([]pastEviction, error) {
-	return store.All(tx, func(row *store.Row) (e pastEviction, err error) {
-		err = row.Scan(&e.jobNo, &e.source.daemonNo, &e.source.path, &e.restored, &e.createdAt, &e.endedAt)
-		return e, err
-	}, `WITH back AS MATERIALIZED (`+sqlBroughtBack+`)
-		SELECT j.job_no, j.target_daemon_no, back.resource_id, 1, j.created_at, coalesce(j.ended_at, ?1)
-		FROM back CROSS JOIN archive_jobs j USING (job_no)
-		UNION ALL
-		SELECT j.job_no,  coalesce(j.source_daemon_no, 0), coalesce(j.request ->> 'resource_id', ''),
-			`+sqlRestored+`, j.created_at, coalesce(j.ended_at, ?1)
-		FROM archive_jobs j WHERE j.job_no >= (SELECT min(j.job_no) FROM archive_jobs j WHERE `+sqlRestored+` OR j.job_no IN (SELECT job_no FROM back))
-			AND j.`+jobsql.Evict+` AND (`+sqlRestored+` OR j.committed = 1 AND j.restore = 0 AND NOT j.`+jobsql.Cancelled+`)
-		ORDER BY 1`, tx.Now(), int32(pb.JobStep_JOB_STEP_COMMIT))
+// selectRestoredSources finds what users have restored from the trash or transferred back, and has not been evicted since. It goes by
+// places, since an edit gives a folder another key. A folder that refills can have several evictions in the trash, so a later job
+// need not have come after the restore.
+func selectRestoredSources(tx store.Reader) (map[spot]bool, error) {
+	return selectSpots(tx, `WITH back AS MATERIALIZED (`+sqlBroughtBack+`), restored AS MATERIALIZED (
+			SELECT j.job_no, j.target_daemon_no AS daemon_no, back.resource_id, j.ended_at FROM back CROSS JOIN archive_jobs j USING (job_no)
+			UNION ALL SELECT j.job_no, j.source_daemon_no, j.request ->> 'resource_id', j.ended_at FROM archive_jobs j
+			WHERE j.`+jobsql.Evict+` AND `+sqlRestored+`),
+		evicted AS MATERIALIZED (SELECT j.job_no, j.source_daemon_no AS daemon_no, j.request ->> 'resource_id' AS resource_id, j.created_at
+			FROM archive_jobs j WHERE j.job_no > (SELECT min(job_no) FROM restored) AND j.`+jobsql.Evict+` AND j.committed = 1 AND j.restore = 0
+				AND NOT j.`+jobsql.Cancelled+`)
+		SELECT coalesce(daemon_no, 0), coalesce(resource_id, '') FROM restored r WHERE NOT EXISTS (SELECT 1 FROM evicted e WHERE e.daemon_no = r.daemon_no
+			AND e.resource_id = r.resource_id AND e.job_no > r.job_no AND e.created_at >= r.ended_at)`, int32(pb.JobStep_JOB_STEP_COMMIT))
+}
+
+func selectSpots(tx store.Reader, query string, args ...any) (map[spot]bool, error) {
+	all := map[spot]bool{}
+	return all, store.Each(tx, func(row *store.Row) error {
+		var at spot
+		err := row.Scan(&at.daemonNo, &at.path)
+		all[at] = true
+		return err
+	}, query, args...)
 }
 
 func selectGivenUp(tx store.Reader, key string) (map[string][]givenUp, error) {
@@ -173,21 +164,26 @@ func deleteGivenUp(tx *store.Tx, policyNo int64, key string) error {
 	return err
 }
 
-// selectOpenJobs reads the identities that jobs have reserved. Of two jobs on one, the one at work counts.
-func selectOpenJobs(tx store.Reader) (map[string]openJob, error) {
-	all := map[string]openJob{}
-	return all, store.Each(tx, func(row *store.Row) error {
+// selectOpenJobs reads the identities and the resources that jobs have reserved. Of two jobs on one, the one at work counts.
+func selectOpenJobs(tx store.Reader) (map[string]openJob, map[spot]openJob, error) {
+	byIdentity, byResource := map[string]openJob{}, map[spot]openJob{}
+	return byIdentity, byResource, store.Each(tx, func(row *store.Row) error {
 		var (
 			j    openJob
-			name string
+			at   spot
+			kind string
 		)
-		err := row.Scan(&name, &j.id, &j.evicts, &j.trash, &j.sourceNo)
-		all[name] = j
+		err := row.Scan(&kind, &at.daemonNo, &at.path, &j.id, &j.evicts, &j.trash, &j.sourceNo, &j.targetNo, &j.held, &j.wait)
+		if kind == "resource" {
+			byResource[at] = j
+		} else {
+			byIdentity[at.path] = j
+		}
 		return err
-	}, `SELECT r.name, j.id, j.`+jobsql.Evict+`, j.`+jobsql.Evict+` AND j.committed = 1 AS trash, coalesce(j.source_daemon_no, 0)
+	}, `SELECT r.kind, r.daemon_no, r.name, j.id, j.`+jobsql.Evict+`, j.`+jobsql.Evict+` AND j.committed = 1 AS trash, coalesce(j.source_daemon_no, 0),
+			coalesce(j.target_daemon_no, 0), j.`+jobsql.Manual+` OR j.wait_reason = ?, j.wait_reason
 		FROM archive_reservations r JOIN archive_jobs j USING (job_no)
-		WHERE r.released_at IS NULL AND r.kind IN ('infohash_v1', 'infohash_v2', 'tree') 
-		ORDER BY trash DESC`)
+		WHERE r.released_at IS NULL AND r.kind <> 'destination' ORDER BY trash DESC`, int32(pb.WaitReason_WAIT_REASON_OPERATOR_HOLD))
 }
 
 func selectListed(tx store.Reader) (map[int64]time.Time, error) {

@@ -65,7 +65,7 @@ func TestPoliciesProtectWhatThereIs(t *testing.T) {
 		{"excluded from a group", func(s *scene) {
 			twin := s.content("twin")
 			s.film.At(box).Members = []copies.Member{{Content: twin, Copy: s.put(twin, box)}}
-			s.rule.Groups, s.rule.Selection.Exclude = true, []string{"film"}
+			s.rule.Selection.Exclude = []string{"film"}
 		}, ""},
 
 		{"downloading beside a copy", func(s *scene) { downloads(s.film.At(box)); s.copied(attic); s.rule.To = at(attic) }, "waiting - box has not finished"},

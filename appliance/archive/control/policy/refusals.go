@@ -23,9 +23,7 @@ func (s *Service) foreseeRefusals(ctx context.Context, plan *Plan) {
 		if d.Verdict != Due || d.Step == nil || d.Step.Request.Operation != evict || isFolderKey(d.Key) {
 			continue
 		}
-		req := d.Step.Request
-		req.Origin.Groups = true // as it is once the policy is enabled
-		switch refusal, err := s.o.Queue.Refusal(ctx, req); {
+		switch refusal, err := s.o.Queue.Refusal(ctx, d.Step.Request); {
 		case err != nil, ctx.Err() != nil:
 			unchecked++
 		case refusal.GetCode() == pb.ErrorCode_ERROR_CODE_UNSAFE_STATE:

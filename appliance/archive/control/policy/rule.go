@@ -75,9 +75,7 @@ type Rule struct {
 	KeepDeleted  time.Duration `json:"keep_deleted,omitempty"`
 	// MaxAway is how long the daemons of On and To may be offline or without their disks before anybody is told.
 	MaxAway time.Duration `json:"max_away,omitempty"`
-	// Groups is set by enabling the policy, see takesGroups.
-	Groups bool `json:"groups,omitempty"`
-	// ReviewEvictions is set by the upgrade from 0.4.0, under which Ignore left out more. Saving or enabling the policy clears it.
+	// ReviewEvictions is set by an upgrade after which the rule would evict more. Saving or enabling the policy clears it.
 	ReviewEvictions bool `json:"review_evictions,omitempty"`
 	// Backup is set only by SaveBackup.
 	Backup *backups.Directories `json:"backup,omitempty"`
@@ -104,6 +102,9 @@ type Policy struct {
 	ReviewIgnore bool
 
 	troubles map[TroubleKind]Trouble
+	// restoredAt is when the server's database was restored, until the source has listed its content since. The inventory of the
+	// backup does not show all that came due after it, so until then everything that is due is held.
+	restoredAt time.Time
 }
 
 // nameRule is made at its first use: it takes 2 MiB.

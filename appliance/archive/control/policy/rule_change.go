@@ -14,7 +14,7 @@ func (r *Rule) mayRemoveMore(old Rule) bool {
 	}
 	old.Hours, old.Every, old.MaxAway, old.KeepFree, old.LeaveStopped = r.Hours, r.Every, r.MaxAway, r.KeepFree, r.LeaveStopped
 	if r.GiveUp == nil { // these only decide what is evicted
-		old.GiveUp, old.Ignore, old.Groups, old.ReviewEvictions = nil, r.Ignore, r.Groups, r.ReviewEvictions
+		old.GiveUp, old.Ignore, old.ReviewEvictions = nil, r.Ignore, r.ReviewEvictions
 	}
 	if keepsAsLong(r.KeepVersions, old.KeepVersions) && keepsAsLong(r.KeepDeleted, old.KeepDeleted) {
 		old.KeepVersions, old.KeepDeleted = r.KeepVersions, r.KeepDeleted

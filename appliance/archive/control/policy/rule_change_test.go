@@ -8,7 +8,7 @@ import (
 func TestWhichChangesMayRemoveMore(t *testing.T) {
 	backup := Rule{Copies: 2, Refresh: true}
 	limited := Rule{Copies: 2, Refresh: true, KeepVersions: 30 * day}
-	evicting := Rule{Copies: 2, GiveUp: &GiveUp{Seeded: day}, Groups: true}
+	evicting := Rule{Copies: 2, GiveUp: &GiveUp{Seeded: day}}
 	for name, c := range map[string]struct {
 		old    Rule
 		change func(*Rule)
@@ -27,7 +27,7 @@ func TestWhichChangesMayRemoveMore(t *testing.T) {
 		"an eviction comes sooner":       {evicting, func(r *Rule) { r.GiveUp = &GiveUp{} }, true},
 		"an eviction needs fewer copies": {evicting, func(r *Rule) { r.Copies = 1 }, true},
 		"an eviction ends":               {evicting, func(r *Rule) { r.GiveUp = nil }, false},
-		"an eviction takes groups":       {Rule{GiveUp: &GiveUp{}}, func(r *Rule) { r.Groups = true }, true},
+		"an upgrade is confirmed":        {Rule{GiveUp: &GiveUp{}, ReviewEvictions: true}, func(r *Rule) { r.ReviewEvictions = false }, true},
 	} {
 		rule := c.old
 		c.change(&rule)

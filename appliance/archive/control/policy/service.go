@@ -350,7 +350,7 @@ func (s *Service) Enable(ctx context.Context, ref string, revision int64, by str
 }
 
 func enable(tx *store.Tx, p *Policy, by string) error {
-	p.Enabled, p.Rule.Groups, p.Rule.ReviewEvictions = true, true, false
+	p.Enabled, p.Rule.ReviewEvictions = true, false
 	p.InterruptedAt = time.Time{}
 	return batch.RunAs(tx, p.No, by)
 }

@@ -13,7 +13,7 @@ import (
 // Hold says why an evict may not start or purge now. The purge comes days after the policy or batch asked for it, and needs them
 // to want it still.
 func Hold(tx store.Reader, j *job.Job) (job.Hold, error) {
-	asked := j.Asked()
+	asked := j.Request
 	if h, err := batch.Hold(tx, j); err != nil || h.Why != "" || asked.Origin.Policy == uuid.Nil {
 		return h, err
 	}

@@ -24,7 +24,6 @@ type world struct {
 	now        time.Time
 	machines   map[int64]*batch.Machine
 	roots      map[int64][]*pb.StorageEntry // content roots, by daemon
-	measured   map[int64]time.Time          // when each daemon reported those
 	listed     map[int64]time.Time          // when each daemon told all its resources
 	unhashed   map[int64]inventory.Unhashed // what each left out; only daemons that tell are there
 	routes     map[way]bool                 // true: one of them is ready
@@ -36,14 +35,14 @@ type world struct {
 	commits    batch.Commits
 	givenUp    map[string][]givenUp        // by the key of the content
 	attempts   map[string][]attempt        // by that key, oldest first
-	open       map[string]openJob          // by each identity of the content; without the transfers that lend their source
+	open       map[string]openJob          // by each identity of the content
 	absent     map[string][]copies.Absence // by the key of the content
-	restore    restoreHolds
+	holds      map[heldKey]string          // the states of the evictions that a restore has held
 	delays     batch.Delays
 
-	transfers       openTransfers
-	restoredSources restoredSources
-	purgedTorrents  map[spot]bool // one that is there again is wanted there, since only a user or another program can have added it
+	reserved        map[spot]openJob // by resource
+	restoredSources map[spot]bool    // see selectRestoredSources
+	purgedTorrents  map[spot]bool    // one that is there again is wanted there, since only a user or another program can have added it
 
 	clockBehind bool // see date.Behind
 
@@ -111,10 +110,12 @@ type attempt struct {
 
 // openJob is a job that has reserved content.
 type openJob struct {
-	id       uuid.UUID
-	evicts   bool
-	trash    bool // an eviction whose content lies in the trash
-	sourceNo int64
+	id                 uuid.UUID
+	evicts             bool
+	trash              bool // an eviction whose content lies in the trash
+	sourceNo, targetNo int64
+	held               bool // it waits for a user
+	wait               pb.WaitReason
 }
 
 // machine never returns nil: a daemon that is forgotten has the number 0.

@@ -2,9 +2,7 @@ package preflight
 
 import (
 	"fmt"
-	"path"
 
-	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/term"
 )
@@ -22,7 +20,6 @@ func (f *Facts) omitDiffering() {
 			differs[s.Path] = true
 		}
 	}
-	var list []uint32
 	for s := range f.SourceTree.entries {
 		name := s.Path
 		for name != "" && !differs[name] {
@@ -33,9 +30,8 @@ func (f *Facts) omitDiffering() {
 		}
 		f.leftOut[s.Index] = omission{pb.ErrorCode_ERROR_CODE_PATH_CONFLICT, "the copy has another version"}
 		f.allDirectories = f.allDirectories && s.Kind != kindDirectory
-		list = append(list, s.Index)
+		f.differs = true
 	}
-	f.differing = archive.Indices(list...)
 }
 
 // checkAdds refuses a job that may only add and has nothing to add: it would read the whole copy for nothing.
@@ -45,12 +41,8 @@ func checkAdds(f *Facts) *pb.ErrorDetail {
 	}
 	what := "also files that are gone at the source"
 	next := "to update it and keep the old versions, use " + term.NamePolicy(term.RefreshPolicy, f.policy)
-	if first, text := f.omissions(); text != "" {
+	if _, text := f.omissions(); text != "" {
 		what = "not " + text
-		if f.fromCopy {
-			restore := term.RestoreFile(path.Join(f.Resource.GetRelativeDir(), first.Path), f.Source.Name, f.Target.Name)
-			next = "if that change was not intended, run " + restore + " for each file"
-		}
 	}
 	return failure(pb.ErrorCode_ERROR_CODE_PATH_CONFLICT, next,
 		fmt.Sprintf("the copy at daemon %s has every new file, but %s", f.Target.Name, what), "daemon", f.Target.Name)

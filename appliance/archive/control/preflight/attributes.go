@@ -2,9 +2,7 @@ package preflight
 
 import (
 	"fmt"
-	"slices"
 
-	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/folder"
 )
 
@@ -16,15 +14,6 @@ func (f *Facts) published(s *File) (o folder.Ownership, setting string) {
 // mayChange reports whether the target can set mode and time of an entry that it has.
 func (f *Facts) mayChange(t *File) bool {
 	return folder.MayChange(f.contentRoot().GetPublishing(), t.Ownership)
-}
-
-// closedTo reports whether a directory of another user has a mode that keeps a daemon from writing into it.
-func (f *File) closedTo(p *pb.Publishing) bool {
-	o, write := f.Ownership, uint32(0o002)
-	if slices.Contains(p.GetGids(), o.GID) {
-		write = 0o020
-	}
-	return f.Kind == kindDirectory && o.Known && p.GetKeepsModes() && !p.GetSetsOwner() && o.UID != p.GetUid() && o.Mode&write == 0
 }
 
 // attributesDiffer reports whether t lacks a mode, owner, time or extended attribute of s that the target can keep.

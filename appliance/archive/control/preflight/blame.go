@@ -2,7 +2,6 @@ package preflight
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 )
 
@@ -49,37 +48,4 @@ func (t *Tree) blame(s *File) (damaged *File, doubt string) {
 		return s, ""
 	}
 	return likely, " (the bad piece is shared, so the damage may be in any of " + some(suspects, len(suspects)) + ")"
-}
-
-// touched is a clause for content that has changed, when there is no earlier tree to compare it with.
-func (t *Tree) touched() string {
-	if t == nil || t.Header.GetTouchedLast() == "" {
-		return ""
-	}
-	return " (the file touched last is " + quote(t.Header.GetTouchedLast()) + ")"
-}
-
-// difference names a file that is not as in an earlier tree, and says how; "" if names and sizes, and dates if asked, agree.
-func (t *Tree) difference(was *Tree, dates bool) (path, how string) {
-	left := make(map[string]*File, len(t.Files))
-	for i := range t.Files {
-		left[t.Files[i].Path] = &t.Files[i]
-	}
-	for i := range was.Files {
-		w := &was.Files[i]
-		switch f := left[w.Path]; {
-		case w.Kind != kindRegular || !w.Selected:
-		case f == nil:
-			return w.Path, "is gone"
-		case f.Disk != w.Disk:
-			return w.Path, fmt.Sprintf("has %d bytes and had %d", f.Disk, w.Disk)
-		case dates && f.Mtime != w.Mtime:
-			return w.Path, "was modified at " + dateText(f.Mtime)
-		}
-		delete(left, w.Path)
-	}
-	if i := slices.IndexFunc(t.Files, func(f File) bool { return left[f.Path] != nil }); i >= 0 {
-		return t.Files[i].Path, "is new"
-	}
-	return "", ""
 }

@@ -102,7 +102,7 @@ func (f *Facts) sent() archive.IndexSet {
 
 // readsAll reports a job after which every file that the copy has from the source was read.
 func (f *Facts) readsAll() bool {
-	return f.Operation == transfer && f.Mend == "" && f.Choice.everything() && f.deferred == 0 && f.differing.Empty() &&
+	return f.Operation == transfer && f.Mend == "" && f.Choice.everything() && f.deferred == 0 && !f.differs &&
 		f.compared != nil && f.sent().Count() == f.Requested.Count()
 }
 

@@ -3,6 +3,7 @@ package preflight
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"signalbox/appliance/archive"
@@ -56,17 +57,15 @@ var requestedCheck = []check{{7, "requested files", all, checkRequested}}
 // run applies the checks of the operation in order; the first that fails ends it.
 func run(checks []check, f *Facts) *pb.ErrorDetail {
 	for _, c := range checks {
-		for _, op := range c.ops {
-			if op != f.Operation {
-				continue
+		if !slices.Contains(c.ops, f.Operation) {
+			continue
+		}
+		if d := c.run(f); d != nil {
+			if d.Details == nil {
+				d.Details = map[string]string{}
 			}
-			if d := c.run(f); d != nil {
-				if d.Details == nil {
-					d.Details = map[string]string{}
-				}
-				d.Details["check"] = fmt.Sprint(c.no)
-				return d
-			}
+			d.Details["check"] = fmt.Sprint(c.no)
+			return d
 		}
 	}
 	return nil
@@ -205,13 +204,13 @@ func checkSource(f *Facts) *pb.ErrorDetail {
 	}
 	if f.Previewed && f.SourceTree.Revision != f.PreviewedSource {
 		return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "make a new preview",
-			fmt.Sprintf("the content at daemon %s has changed since the preview%s", f.Source.Name, f.SourceTree.touched()), "expected", f.PreviewedSource,
+			fmt.Sprintf("the content at daemon %s has changed since the preview", f.Source.Name), "expected", f.PreviewedSource,
 			"found", f.SourceTree.Revision)
 	}
 	if !archive.Identified(f.SourceTree.Header.GetResource().GetIdentity()) {
 		return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED_FORMAT, "", fmt.Sprintf("daemon %s gives the resource no identity", f.Source.Name))
 	}
-	return checkBare(f)
+	return checkHasFiles(f)
 }
 
 func checkTarget(f *Facts) *pb.ErrorDetail {
@@ -221,7 +220,7 @@ func checkTarget(f *Facts) *pb.ErrorDetail {
 	}
 	if f.Previewed && f.Operation != adopt && found != f.PreviewedTarget {
 		return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "make a new preview",
-			fmt.Sprintf("what daemon %s has of the content has changed since the preview%s", f.Target.Name, f.TargetTree.touched()), "expected", f.PreviewedTarget, "found", found)
+			fmt.Sprintf("what daemon %s has of the content has changed since the preview", f.Target.Name), "expected", f.PreviewedTarget, "found", found)
 	}
 	if d := checkStated(f); d != nil {
 		return d
@@ -298,7 +297,7 @@ func checkExisting(f *Facts) *pb.ErrorDetail {
 			}
 		}
 	}
-	if f.delta().Empty() && (!f.Requested.Empty() || f.copiesOnlyDirectories()) && !f.lacksDirectory() {
+	if f.delta().Empty() && !f.Requested.Empty() && !f.lacksDirectory() {
 		next := "adopt it there instead of copying it"
 		if f.EvictAfter {
 			next = "evict the source's copy " + term.ByEviction + "; if no job has verified the target's, adopt it there first"
@@ -340,9 +339,6 @@ func checkOccupant(f *Facts) *pb.ErrorDetail {
 }
 
 func checkRequested(f *Facts) *pb.ErrorDetail {
-	if f.Requested.Empty() && f.needsNoFiles() {
-		return nil
-	}
 	if f.Requested.Empty() && f.Operation == transfer && f.OfPolicy && f.byDigest() && !f.omitsUnstorable() {
 		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, "", "all of its files are ignored or cannot be copied", presentKey, "true")
 	}
@@ -421,4 +417,25 @@ func dateText(micros int64) string {
 		return "unknown date"
 	}
 	return time.UnixMicro(micros).UTC().Format("2006-01-02 15:04:05 UTC")
+}
+
+// checkHasFiles refuses a folder without files, and a symbolic link at the top of a root.
+func checkHasFiles(f *Facts) *pb.ErrorDetail {
+	t := f.SourceTree
+	what := fmt.Sprintf("%s at daemon %s", quote(t.top()), f.Source.Name)
+	if t.plain() && len(t.Files) == 1 && t.Files[0].Kind == kindSymlink && t.Files[0].Path == t.top() {
+		return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "", what+" is a symbolic link, which is never evicted, and is copied only by a backup", "daemon", f.Source.Name)
+	}
+	if len(t.Files) > 0 {
+		return nil
+	}
+	why, next := "", ""
+	for e := range t.entries { // its user sees files where the tree has none
+		if e.isBusy() {
+			why, next = fmt.Sprintf(": %s keeps changing", quote(e.Path)), stopWriter
+		} else if e.Kind == kindUncarried && why == "" {
+			why = fmt.Sprintf(": %s (%s)", quote(e.Path), e.extra().Note)
+		}
+	}
+	return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE, next, what+" holds no files that can be copied"+why, "daemon", f.Source.Name)
 }

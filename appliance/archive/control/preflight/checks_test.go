@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/job"
 )
 
 func TestGoodFactsPass(t *testing.T) {
@@ -105,7 +106,7 @@ var variants = []variant{
 	{3, "route not ready", good, func(f *Facts) { f.Route.Ready, f.Route.Why = false, "the target nas is still PROBING" }, notReady, "home is not ready: the target nas is still PROBING"},
 	{3, "route between others", good, func(f *Facts) { f.Route.Message.TargetClientId = uuid.NewString() }, invalid, "does not lead from"},
 
-	{4, "reserved", good, func(f *Facts) { f.Holder = &Holder{Job: seedbox, What: "the same torrent"} }, busy, seedbox.String() + " holds the same torrent"},
+	{4, "reserved", good, func(f *Facts) { f.Holder = &job.Holder{Job: seedbox, What: "the same torrent"} }, busy, seedbox.String() + " holds the same torrent"},
 	{4, "target is full", good, func(f *Facts) { f.Target.ActiveJobs = 256 }, busy, "takes part in 256 jobs"},
 	{4, "one below the limit", good, func(f *Facts) { f.Target.ActiveJobs, f.Source.ActiveJobs = 255, 255 }, ok, ""},
 
@@ -260,17 +261,6 @@ var variants = []variant{
 		explodes(f)
 		f.SourceTree.Files[2].Completed = 64
 	}, ok, ""},
-	{11, "both sides copy partfiles, one is there", good, func(f *Facts) {
-		f.Requested = archive.Indices(0)
-		f.Source.Capabilities = append(f.Source.Capabilities, archive.CapPartfileCopy)
-		f.Target.Capabilities = append(f.Target.Capabilities, archive.CapPartfileCopy)
-		f.SourceTree.Header.Partfile = &pb.PartfileFacts{Present: true, Bytes: 1000, PiecesStored: 1}
-	}, ok, ""},
-	{11, "both sides copy partfiles, none is there", good, func(f *Facts) {
-		f.Requested = archive.Indices(0)
-		f.Source.Capabilities = append(f.Source.Capabilities, archive.CapPartfileCopy)
-		f.Target.Capabilities = append(f.Target.Capabilities, archive.CapPartfileCopy)
-	}, partfileMismatch, "piece 1"},
 	{11, "only the source explodes", good, func(f *Facts) {
 		f.Requested = archive.Indices(0)
 		f.Source.Capabilities = append(f.Source.Capabilities, archive.CapPartfileExplode)

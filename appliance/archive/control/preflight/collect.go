@@ -1,9 +1,9 @@
 package preflight
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"path"
 	"strings"
 
 	"github.com/google/uuid"
@@ -40,18 +40,17 @@ type collector struct {
 }
 
 // collect gathers the facts and applies the checks as soon as they can be applied. detail is why the job cannot be done
-// now; an error is none of the job's.
+// now; an error is none of the job's. f.draft is set if there is a plan.
 func (p *collector) collect(ctx context.Context, o order) (f *Facts, detail *pb.ErrorDetail, err error) {
 	f = &Facts{Operation: o.request.Operation, AcceptDrop: o.request.AcceptDrop, Parent: o.parent, Commit: o.commit,
 		MaxVerifyAge: o.request.MaxVerifyAge, AllowLibraryLinks: o.request.AllowLibraryLinks, LeaveOut: o.request.LeaveOut,
 		Refresh: o.request.Refresh, Mend: o.request.Mend, EvictAfter: o.request.EvictAfter, Unattended: o.jobNo != 0 && o.previewed == nil}
 	f.AllowAttributeLoss = o.request.AllowAttributeLoss
-	f.policy, f.fromCopy = o.request.Origin.Policy.String(), o.request.FromCopy
+	f.policy = o.request.Origin.Policy.String()
 	f.AddOnly, f.OfPolicy = o.request.AddOnly, o.request.Origin.Policy != uuid.Nil
 	f.OfBatch = o.request.Origin.Batch != uuid.Nil
 	f.Undoes = o.request.Undoes
 	f.Ignore, _ = folder.ParseIgnore(o.request.Ignore) // checked with the request
-	f.KeepsShared = f.OfPolicy && !o.request.Origin.Groups
 	if f.MaxVerifyAge == 0 {
 		f.MaxVerifyAge = archive.DefaultMaxVerifyAge
 	}
@@ -101,7 +100,11 @@ func (p *collector) collect(ctx context.Context, o order) (f *Facts, detail *pb.
 	if err := p.findOtherClient(ctx, f); err != nil {
 		return f, nil, err
 	}
-	return f, run(contentChecks, f), nil
+	if detail = run(contentChecks, f); hasPlan(detail) {
+		f.draft = draft(f)
+		detail = cmp.Or(checkDefinitionSize(f, f.draft), detail)
+	}
+	return f, detail, nil
 }
 
 // asDetail turns a missing row into a detail of the job; nil for errors of the database.
@@ -161,7 +164,7 @@ func (p *collector) registryFacts(tx store.Reader, f *Facts, o order) error {
 }
 
 // holder finds a job that holds a name which this one needs. A job that has its reservations already is not asked.
-func (p *collector) holder(tx store.Reader, f *Facts, o order) error {
+func (p *collector) holder(tx store.Reader, f *Facts, o order) (err error) {
 	if o.jobNo != 0 {
 		return nil
 	}
@@ -180,41 +183,15 @@ func (p *collector) holder(tx store.Reader, f *Facts, o order) error {
 			f.Eviction = &e
 		}
 	}
-	h, ok, err := selectHolder(tx, names(f), func(holderNo, daemonNo int64) (bool, error) {
-		if shares, err := job.SharesFolder(tx, holderNo, f.Source.Ref.No, o.request.ResourceID); shares || err != nil {
-			return shares, err
-		}
-		if !job.OnlyReads(f.Operation, o.request) || daemonNo != f.Source.Ref.No {
-			return false, nil
-		}
-		return job.Lends(tx, holderNo, daemonNo)
-	})
-	if ok {
-		f.Holder = &h
+	def := &pb.JobDefinition{Source: f.SourceTree.Header.GetResource(), Destination: f.Destination}
+	if f.Destination != nil {
+		def.Baseline = &pb.TargetBaseline{Group: f.members(), FilesystemProfile: f.profile()}
 	}
-	return err
-}
-
-// names are those that the job would reserve: its identities at both daemons, its resources, and the name it builds.
-func names(f *Facts) (out []Name) {
-	id := f.SourceTree.Header.GetResource().GetIdentity()
-	for _, no := range []int64{f.Source.Ref.No, f.Target.Ref.No} {
-		out = append(out, Name{no, "infohash_v1", id.GetInfohashV1()}, Name{no, "infohash_v2", id.GetInfohashV2()},
-			Name{no, "tree", id.GetTreeFingerprint()})
-	}
-	out = append(out, Name{f.Source.Ref.No, "resource", f.SourceTree.Header.GetResource().GetResourceId()})
 	if f.Refresh && f.compared != nil {
-		out = append(out, Name{f.Target.Ref.No, "resource", f.compared.tree.Header.GetResource().GetResourceId()})
+		def.Tree = &pb.TreePlan{Refresh: &pb.Refresh{ResourceId: f.compared.tree.Header.GetResource().GetResourceId()}}
 	}
-	if f.Destination != nil && id.GetDisplayName() != "" {
-		name := path.Join(f.Destination.GetContentRootId(), f.Destination.GetRelativeDir(), id.GetDisplayName())
-		out = append(out, Name{f.Target.Ref.No, "destination", name}, Name{f.Target.Ref.No, "destination", strings.ToLower(name)},
-			Name{f.Target.Ref.No, "destination", archive.GroupReservation(f.SourceTree.Header.GetResource().GetResourceId())})
-		for _, m := range f.members() {
-			out = append(out, Name{f.Target.Ref.No, "destination", archive.GroupReservation(m.GetResourceId())})
-		}
-	}
-	return out
+	f.Holder, err = job.HolderOf(tx, o.request, def, f.Source.Ref.No, f.Target.Ref.No)
+	return err
 }
 
 // contents fetches trees, resources and storage afresh, and resolves what the operator left open.

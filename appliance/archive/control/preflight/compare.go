@@ -280,6 +280,11 @@ func checkRefresh(f *Facts) *pb.ErrorDetail {
 		return failure(pb.ErrorCode_ERROR_CODE_PATH_CONFLICT, "give both the same name",
 			fmt.Sprintf("daemon %s has %s where %s would be", f.Target.Name, quote(f.compared.tree.top()), place), "daemon", f.Target.Name)
 	}
+	return cmp.Or(checkRetired(f), checkCompared(f))
+}
+
+// checkRetired makes sure that the trash can take the old versions.
+func checkRetired(f *Facts) *pb.ErrorDetail {
 	for t := range f.compared.tree.entries {
 		if f.compared.retired.Contains(t.Index) {
 			if d := checkTrashName(&f.Target, f.Destination.GetRelativeDir(), t); d != nil {
@@ -287,5 +292,5 @@ func checkRefresh(f *Facts) *pb.ErrorDetail {
 			}
 		}
 	}
-	return checkCompared(f)
+	return nil
 }

@@ -178,25 +178,12 @@ func (f *Facts) partfile() (mode pb.PartfileMode, gaps int, d *pb.ErrorDetail) {
 	}
 	stored := f.SourceTree.Header.GetPartfile()
 	kept := stored.GetPresent() && uint64(stored.GetPiecesStored()) >= uint64(len(list))
-	copies := f.Source.Has(archive.CapPartfileCopy) && f.Target.Has(archive.CapPartfileCopy)
-	explodes := f.Source.Has(archive.CapPartfileExplode) && f.Target.Has(archive.CapPartfileExplode)
-	switch mode {
-	case pb.PartfileMode_PARTFILE_MODE_AUTO:
-		switch {
-		case copies && kept:
-			return pb.PartfileMode_PARTFILE_MODE_COPY, len(list), nil
-		case found && f.AcceptDrop: // whoever says so wants no other files at the target
-		case explodes && (kept || found || f.neighboursComplete(list)):
-			return pb.PartfileMode_PARTFILE_MODE_EXPLODE, len(list), nil
-		}
-	case pb.PartfileMode_PARTFILE_MODE_COPY:
-		if kept {
-			return mode, len(list), nil
-		}
-	case pb.PartfileMode_PARTFILE_MODE_EXPLODE:
-		if kept || found || f.neighboursComplete(list) {
-			return mode, len(list), nil
-		}
+	explodes := mode == pb.PartfileMode_PARTFILE_MODE_EXPLODE
+	if mode == pb.PartfileMode_PARTFILE_MODE_AUTO && !(found && f.AcceptDrop) { // whoever accepts that wants no other files at the target
+		explodes = f.Source.Has(archive.CapPartfileExplode) && f.Target.Has(archive.CapPartfileExplode)
+	}
+	if explodes && (kept || found || f.neighboursComplete(list)) {
+		return pb.PartfileMode_PARTFILE_MODE_EXPLODE, len(list), nil
 	}
 	return f.dropped(list, "no daemon can bring the missing bytes")
 }
@@ -232,9 +219,7 @@ func (f *Facts) neighboursComplete(list []torrent.Gap) bool {
 
 // torrentBackend reports whether the daemon hands content to a torrent client, which needs the torrent file and may
 // download what it misses.
-func torrentBackend(p *Peer) bool {
-	return p.Has(archive.CapAddVerified) || p.Has(archive.CapPartfileCopy)
-}
+func torrentBackend(p *Peer) bool { return p.Has(archive.CapAddVerified) }
 
 func checkPieces(f *Facts) *pb.ErrorDetail {
 	mode, gaps, d := f.partfile()

@@ -81,21 +81,11 @@ func required(f *Facts) []string {
 	if f.live() || f.withFolders() && (f.Operation == evict || !f.ignoredDirectories.Empty()) {
 		both = append(both, archive.CapFolders)
 	}
-	if f.SourceTree.isLink() || f.needsNoFiles() {
-		both = append(both, archive.CapBare)
-	}
 	if f.extends() {
 		both = append(both, archive.ExtendSelection)
 	}
-	if f.Operation == transfer {
-		mode, gaps, _ := f.partfile()
-		switch {
-		case gaps == 0:
-		case mode == pb.PartfileMode_PARTFILE_MODE_COPY:
-			both = append(both, archive.CapPartfileCopy)
-		case mode == pb.PartfileMode_PARTFILE_MODE_EXPLODE:
-			both = append(both, archive.CapPartfileExplode)
-		}
+	if mode, gaps, _ := f.partfile(); f.Operation == transfer && gaps > 0 && mode == pb.PartfileMode_PARTFILE_MODE_EXPLODE {
+		both = append(both, archive.CapPartfileExplode)
 	}
 	slices.Sort(both)
 	return slices.Compact(both)
@@ -130,36 +120,13 @@ func checkDefinitionSize(f *Facts, def *pb.JobDefinition) *pb.ErrorDetail {
 // completePolicies gives the fields that are not set their defaults (archive 2.7), and takes the methods out of a
 // default list that a daemon does not announce.
 func completePolicies(f *Facts, asked *pb.JobPolicies) {
-	p := archive.DefaultPolicies()
-	if asked.GetVerifyLevel() != 0 {
-		p.VerifyLevel = asked.VerifyLevel
+	p, standard := archive.DefaultPolicies(), archive.DefaultPolicies()
+	if asked.GetTrashRetention() != nil { // merged, 0 would leave the default
+		p.TrashRetention = nil
 	}
-	if asked.GetSparsePolicy() != 0 {
-		p.SparsePolicy = asked.SparsePolicy
-	}
-	if asked.GetPartfileMode() != 0 {
-		p.PartfileMode = asked.PartfileMode
-	}
-	if asked.GetConflictPolicy() != 0 {
-		p.ConflictPolicy = asked.ConflictPolicy
-	}
-	if asked.GetQuiesce() != 0 {
-		p.Quiesce = asked.Quiesce
-	}
-	if asked.GetActivation() != 0 {
-		p.Activation = asked.Activation
-	}
-	if asked.GetKeepFreeBytes() != 0 {
-		p.KeepFreeBytes = asked.KeepFreeBytes
-	}
-	if asked.GetTrashRetention() != nil {
-		p.TrashRetention = proto.CloneOf(asked.TrashRetention)
-	}
-	if asked.GetCleanup() != 0 {
-		p.Cleanup = asked.Cleanup
-	}
-	p.StageMethods, f.ChoseStage = methods(asked.GetStageMethods(), p.StageMethods, &f.Source)
-	p.MaterializeMethods, f.ChoseMaterialize = methods(asked.GetMaterializeMethods(), p.MaterializeMethods, &f.Target)
+	proto.Merge(p, asked)
+	p.StageMethods, f.ChoseStage = methods(asked.GetStageMethods(), standard.StageMethods, &f.Source)
+	p.MaterializeMethods, f.ChoseMaterialize = methods(asked.GetMaterializeMethods(), standard.MaterializeMethods, &f.Target)
 	f.Policies = p
 }
 

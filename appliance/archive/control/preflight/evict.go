@@ -55,7 +55,7 @@ func checkComparable(f *Facts) *pb.ErrorDetail {
 		return otherContent(f)
 	case f.Unattended && !f.asInParent():
 		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, "refresh the copy"+term.Refresh+", and evict on that job",
-			fmt.Sprintf("the content at daemon %s has changed since it was copied%s", f.Source.Name, f.SourceTree.touched()))
+			fmt.Sprintf("the content at daemon %s has changed since it was copied", f.Source.Name))
 	}
 	return nil
 }
@@ -137,9 +137,6 @@ func checkRelease(f *Facts) *pb.ErrorDetail {
 				fmt.Sprintf("daemon %s has not yet removed the files that job %s staged", f.Source.Name, stagedBy))
 		}
 		next := "allow library links (" + term.LibraryLinks + ") if the other names are to stay"
-		if f.KeepsShared && f.SourceTree.Header.GetGroup().GetLinkedInside() != nil {
-			next = confirmGroups
-		}
 		return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, next,
 			fmt.Sprintf("file %s has %d names at daemon %s", quote(list[0].Path), list[0].Links, f.Source.Name), "path", list[0].Path)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/appliance/term"
 )
@@ -48,12 +49,6 @@ type RouteFacts struct {
 	Why     string // why it is not
 }
 
-// Holder is a job that holds a name which this one needs.
-type Holder struct {
-	Job  uuid.UUID
-	What string // the name, in words
-}
-
 // Eviction is a job that gives up, or has given up, a source for a copy.
 type Eviction struct {
 	Job    uuid.UUID
@@ -67,7 +62,7 @@ type Facts struct {
 	Source    Peer
 	Target    Peer // for ADOPT the same as Source
 	Route     *RouteFacts
-	Holder    *Holder
+	Holder    *job.Holder
 
 	Resource   *pb.ResourceSummary // at the source; nil: it is not there
 	SourceTree *Tree
@@ -116,17 +111,18 @@ type Facts struct {
 	// SourceReport and TargetReport are what scrubs found of the two resources; nil: nothing.
 	SourceReport, TargetReport *pb.CopyReport
 
-	fromCopy     bool           // the source is another copy of the policy
 	copiesToMove bool           // copyToMove has changed the policies
 	unheld       term.Sentences // what carryState has left out
 
 	seeders map[int64]string // of a private torrent, as job.Seeders gives them
 	awaits  string           // the seeder for which keepOneSeeder leaves the copy stopped
 
+	draft *pb.JobDefinition
+
 	// Set by resolve.
 	leftOut        map[uint32]omission // by index at the source
 	policy         string              // id of the one that wants the job
-	differing      archive.IndexSet    // those of them that AddOnly leaves out
+	differs        bool                // AddOnly has left some of them out
 	allDirectories bool
 	directories    archive.IndexSet
 	compared       *comparison // nil: no plain tree stands at the destination
@@ -207,23 +203,8 @@ func root(list []*pb.StorageEntry, id string) *pb.StorageEntry {
 
 // sameFilesystem reports whether two roots of one daemon are on one file system.
 func sameFilesystem(a, b *pb.StorageEntry) bool {
-	if a == nil || b == nil {
-		return false
-	}
-	if a.GetRootId() == b.GetRootId() {
-		return true
-	}
-	for _, id := range a.GetSameFilesystemAs() {
-		if id == b.GetRootId() {
-			return true
-		}
-	}
-	for _, id := range b.GetSameFilesystemAs() {
-		if id == a.GetRootId() {
-			return true
-		}
-	}
-	return false
+	return a != nil && b != nil && (a.GetRootId() == b.GetRootId() || slices.Contains(a.GetSameFilesystemAs(), b.GetRootId()) ||
+		slices.Contains(b.GetSameFilesystemAs(), a.GetRootId()))
 }
 
 // failure makes an ErrorDetail: what is wrong and, in next, what to do about it. details are pairs of key and value.

@@ -14,13 +14,11 @@ type folderFacts struct {
 	Ignore folder.Ignore
 
 	ignoredDirectories archive.IndexSet
-	otherOrigin        string // the other folder from which the copy at the destination was made
-	verified           bool   // every file of that copy was read at some time, and is unchanged
+	verified           bool   // every file of the copy at the destination was read at some time, and is unchanged
 	parentChangesOnly  bool   // the job that an eviction rests on has requested only what had changed
 	mustReadAll        bool   // as previewed; evictions and the age of the copy's last reading go by the preview
 	narrowed           bool   // the definition requests only what has changed
 	deferred           uint64 // files that are left for the next job
-
 }
 
 // withFolders reports a job on a folder between daemons that both have archive.CapFolders.
@@ -89,11 +87,6 @@ func (p *collector) history(ctx context.Context, f *Facts) error {
 	}
 	return p.store.View(ctx, func(tx store.Reader) (err error) {
 		f.verified, err = known.Verified(tx, f.Target.Ref.No, there)
-		if err != nil {
-			return err
-		}
-		f.otherOrigin, err = known.OtherOrigin(tx, f.Target.Ref.No, there.GetResource().GetResourceId(), f.Source.Ref.No,
-			f.Resource.GetResource().GetResourceId())
 		return err
 	})
 }
@@ -141,10 +134,4 @@ func (p *Preflight) storeEvicted(ctx context.Context, jobNo, daemonNo int64, res
 		}
 	}
 	return nil
-}
-
-// mixesFolders reports a user's transfer into the copy of another folder. One of which the source has most files is taken for that of the
-// same folder, which was moved or is relayed. Policies avoid such transfers by themselves.
-func (f *Facts) mixesFolders() bool {
-	return !f.OfPolicy && f.otherOrigin != "" && f.compared != nil && 2*f.compared.present.Count() <= uint64(len(f.compared.tree.Files))
 }

@@ -25,9 +25,7 @@ type GroupMember struct {
 
 // groupFacts are what is known of the torrents that share files with the job's.
 type groupFacts struct {
-	// KeepsShared has an eviction refuse shared files, as it did before there were groups.
-	KeepsShared bool
-	stagedBy    string // see stagingMember
+	stagedBy string // see stagingMember
 	otherClientFacts
 
 	heldBy   []*pb.GroupMember // torrents of the target, with the files that the job takes from each
@@ -42,13 +40,11 @@ func (f *Facts) members() []*pb.GroupMember { return f.SourceTree.Header.GetGrou
 // releasedGroup is the group that an eviction may leave; nil if it may leave none.
 func (f *Facts) releasedGroup() *pb.FileGroup {
 	h, root := f.SourceTree.Header, f.sourceRoot()
-	if f.KeepsShared || len(h.GetSharedWith()) > 0 && !root.GetProfile().GetSupportsHardlink() {
+	if len(h.GetSharedWith()) > 0 && !root.GetProfile().GetSupportsHardlink() {
 		return nil
 	}
 	return h.GetGroup()
 }
-
-const confirmGroups = "enable the policy again to let it evict torrents that share files"
 
 // checkShared refuses an eviction that would take files from a resource which stays.
 func checkShared(f *Facts) *pb.ErrorDetail {
@@ -57,8 +53,6 @@ func checkShared(f *Facts) *pb.ErrorDetail {
 	case g != nil:
 		others = g.GetOutsiders()
 	case len(f.members()) == 0:
-	case f.KeepsShared:
-		next = confirmGroups
 	default:
 		next += ": the trash needs hard links to keep both, and this file system has none"
 	}

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"path"
 
-	"github.com/google/uuid"
-
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	known "signalbox/appliance/archive/control/copies"
@@ -38,11 +36,6 @@ func (p *Preflight) CheckKept(ctx context.Context, target job.Peer, def *pb.JobD
 	}
 	collector := &collector{Preflight: p}
 	defer collector.close()
-	var was *Tree
-	var dates bool
-	if len(evicted) == 0 {
-		was, dates = collector.earlier(ctx, target.ID, def, revision)
-	}
 	tree, d, err := collector.tree(ctx, &peer, kept.GetResourceId())
 	switch {
 	case d.GetCode() == pb.ErrorCode_ERROR_CODE_NOT_FOUND:
@@ -63,24 +56,10 @@ func (p *Preflight) CheckKept(ctx context.Context, target job.Peer, def *pb.JobD
 		return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "", fmt.Sprintf("empty directories of the content at daemon %s were removed, renamed "+
 			"or added since the eviction began", peer.Name)), nil
 	}
-	if d == nil {
-		if d := stillHasXattrs(peer.Name, tree, def.GetEviction()); d != nil {
-			return d, nil
-		}
-		return p.stillAsRead(ctx, &peer, kept.GetResourceId(), tree)
-	}
-	if d.GetDetails()["path"] != "" || d.GetDetails()[job.DetailReread] != "" {
+	if d := cmp.Or(d, stillHasXattrs(peer.Name, tree, def.GetEviction())); d != nil {
 		return d, nil
 	}
-	if was != nil {
-		if path, how := tree.difference(was, dates); path != "" {
-			return failure(d.GetCode(), "", fmt.Sprintf("%s: file %s %s", d.GetMessage(), quote(path), how), "path", path), nil
-		}
-	}
-	if d.GetCode() == pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT {
-		d.Message = clip(d.GetMessage() + tree.touched())
-	}
-	return d, nil
+	return p.stillAsRead(ctx, &peer, kept.GetResourceId(), tree)
 }
 
 // stillAsRead has a purge wait until a torrent is read again whose inodes or ctimes have changed since its verification: its
@@ -113,22 +92,6 @@ func (p *Preflight) stillAsRead(ctx context.Context, peer *Peer, resourceID stri
 
 func noLongerKept(peer *Peer) *pb.ErrorDetail {
 	return failure(pb.ErrorCode_ERROR_CODE_NOT_FOUND, "", fmt.Sprintf("daemon %s no longer has the content", peer.Name))
-}
-
-// earlier finds a stored tree of the content as it was verified: the target's, or else the source's, whose dates may differ.
-// It only serves a message, so one that cannot be read is done without.
-func (p *collector) earlier(ctx context.Context, target uuid.UUID, def *pb.JobDefinition, revision string) (was *Tree, dates bool) {
-	if t, err := p.storedTree(ctx, target, def.GetEviction().GetTargetCommit().GetResource().GetResourceId()); err == nil && t.Revision == revision {
-		return t, true
-	}
-	if !archive.IdentityMatch(def.GetSource().GetIdentity(), def.GetEviction().GetTargetCommit().GetResource().GetIdentity()) {
-		return nil, false
-	}
-	source, _ := uuid.Parse(def.GetSource().GetClientId())
-	if t, err := p.storedTree(ctx, source, def.GetSource().GetResourceId()); err == nil && t.Revision == def.GetSourceContentRevision() {
-		return t, false
-	}
-	return nil, false
 }
 
 // stillKept compares a tree with the copy that was verified. A daemon need not name the revision that it verified.

@@ -1,7 +1,6 @@
 package preflight
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 
@@ -20,9 +19,6 @@ func (p *collector) tree(ctx context.Context, peer *Peer, resourceID string) (*T
 			return nil, nil, err
 		}
 	}
-	if t, d, err := p.unchangedTree(ctx, peer, resourceID); t != nil || d != nil || err != nil {
-		return t, d, err
-	}
 	_, d, err := p.ask(ctx, peer, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE, ResourceIds: []string{resourceID}})
 	if d != nil || err != nil {
 		return nil, d, err
@@ -36,34 +32,6 @@ func (p *collector) tree(ctx context.Context, peer *Peer, resourceID string) (*T
 			peer.Name)), nil
 	}
 	return t, nil, err
-}
-
-// smallTree is the most entries that are cheaper to fetch than to ask about.
-const smallTree = 500
-
-// unchangedTree is the stored tree of a large folder if its daemon says that the entries are the same; nil otherwise.
-func (p *collector) unchangedTree(ctx context.Context, peer *Peer, resourceID string) (*Tree, *pb.ErrorDetail, error) {
-	stored, err := p.o.Inventory.Tree(ctx, peer.Ref.ID, resourceID)
-	if err != nil || stored.Files <= smallTree || stored.Header.GetEntriesSha256() == "" {
-		return nil, nil, nil
-	}
-	res, d, err := p.ask(ctx, peer, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE, ResourceIds: []string{resourceID}, PageSize: 1})
-	if d != nil || err != nil {
-		return nil, d, err
-	}
-	var header *pb.ContentTree
-	if err := p.o.Inventory.Staged(ctx, res.RequestNo, func(c *pb.InventoryChunk) error {
-		header = cmp.Or(header, c.GetContentTree().GetHeader())
-		return nil
-	}); err != nil || header.GetEntriesSha256() != stored.Header.GetEntriesSha256() {
-		return nil, nil, err
-	}
-	t, err := p.storedTree(ctx, peer.Ref.ID, resourceID)
-	if err != nil || t.Header.GetEntriesSha256() != header.GetEntriesSha256() { // it was fetched again meanwhile
-		return nil, nil, nil
-	}
-	t.Header, t.Revision = header, header.GetContentRevision()
-	return t, nil, nil
 }
 
 // storedTree reads the tree that a daemon told last.

@@ -36,13 +36,9 @@ func losses(f *Facts) (out term.Sentences) {
 	if first, text := f.omissions(); first != nil {
 		out.Addf(term.CodeLeftOut, "%s will be left out and will stay at daemon %s: %s", entryCount(len(f.leftOut)), f.Source.Name, text)
 	}
-	if f.mixesFolders() {
-		out.Addf("copy_of_another", "the folder at %s is the copy of %q; if that is another folder, choose another destination", f.Target.Name, f.otherOrigin)
-	}
 	var t tally
 	present, linked, inodes := f.present(), f.linked(), pairing{}
 	for s := range f.SourceTree.entries {
-
 		switch _, omitted := f.leftOut[s.Index]; {
 		case omitted:
 		case f.ignores(s):
@@ -62,7 +58,11 @@ func losses(f *Facts) (out term.Sentences) {
 	for _, s := range f.losingXattrs() {
 		t.add(s, "xattrs_lost", "the ACLs or extended attributes at daemon %s are lost with the eviction", f.Source.Name)
 	}
-	t.addClosed(f)
+	for d := range f.SourceTree.directories {
+		if c := f.compared; c != nil && f.Refresh && f.takes(d) && c.change(f, d) == Attributes && !f.mayChange(c.at.get(d.Path)) {
+			t.add(d, "directory_not_owned", "daemon %s may not set mode and time of another user's directories, so they keep theirs", f.Target.Name)
+		}
+	}
 	for _, r := range t {
 		out.Addf(r.code, "%s (%s): %s", r.text, entryCount(r.count), some(r.paths, r.count))
 	}
@@ -127,22 +127,6 @@ func (t *tally) addUnkept(f *Facts) {
 		}
 		if !inodes.pair(s, there) {
 			t.add(s, "hard_links_lost", "the copy has other hard links, and those of daemon %s are lost", f.Source.Name)
-		}
-	}
-}
-
-// addClosed notes the directories that a step may find closed. It is no refusal: an access control list may open them.
-func (t *tally) addClosed(f *Facts) {
-	const text = "daemon %s may be unable to write into directories of another user, which would stop the job"
-	for d := range f.SourceTree.directories {
-		if (f.Operation == evict || f.EvictAfter) && f.takes(d) && d.closedTo(f.sourceRoot().GetPublishing()) {
-			t.add(d, "source_directory_closed", text, f.Source.Name)
-		}
-		if c := f.compared; c != nil && f.takes(d) && c.has(d) && c.at.get(d.Path).closedTo(f.contentRoot().GetPublishing()) {
-			t.add(d, "target_directory_closed", text, f.Target.Name)
-		}
-		if c := f.compared; c != nil && f.Refresh && f.takes(d) && c.change(f, d) == Attributes && !f.mayChange(c.at.get(d.Path)) {
-			t.add(d, "directory_not_owned", "daemon %s may not set mode and time of another user's directories, so they keep theirs", f.Target.Name)
 		}
 	}
 }

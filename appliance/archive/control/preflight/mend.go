@@ -196,12 +196,5 @@ func checkMend(f *Facts) *pb.ErrorDetail {
 		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, "repair from a copy of the same torrent",
 			fmt.Sprintf("daemons %s and %s have different torrents", f.Source.Name, f.Target.Name))
 	}
-	for t := range f.compared.tree.entries {
-		if f.compared.retired.Contains(t.Index) {
-			if d := checkTrashName(&f.Target, f.Destination.GetRelativeDir(), t); d != nil {
-				return d
-			}
-		}
-	}
-	return nil
+	return checkRetired(f)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"path"
-	"slices"
 	"strings"
 	"time"
 
@@ -53,7 +52,7 @@ func (f *otherClientFacts) suspect(t otherTorrent) {
 }
 
 // findOtherClient looks for a torrent of another client on the source's machine that would lose files by the eviction. The daemons
-// compare the files themselves. Where they cannot, the torrents that resemble the source are judged by what is known of them.
+// compare the files themselves. Where they cannot, a torrent that resembles the source may be one.
 func (p *collector) findOtherClient(ctx context.Context, f *Facts) error {
 	if f.Operation != evict && !f.EvictAfter {
 		return nil
@@ -84,9 +83,7 @@ func (p *collector) findOtherClient(ctx context.Context, f *Facts) error {
 		if f.unsearched == "" {
 			f.unsearched = unsearched
 		}
-		if err := p.judgeSuspects(ctx, f, peer, suspects, unsearched); err != nil {
-			return err
-		}
+		f.judgeSuspects(peer, suspects, unsearched)
 	}
 	return nil
 }
@@ -201,28 +198,21 @@ func (f *Facts) isKeptCopy(peer *Peer, resourceID string) bool {
 	return peer.Ref.No == f.Target.Ref.No && resourceID == f.TargetResource.GetResource().GetResourceId()
 }
 
-// judgeSuspects decides about those that the search has not cleared.
-func (p *collector) judgeSuspects(ctx context.Context, f *Facts, peer *Peer, suspects []known.Suspect, unsearched string) error {
+// judgeSuspects counts those that the search could not clear.
+func (f *Facts) judgeSuspects(peer *Peer, suspects []known.Suspect, unsearched string) {
 	for _, s := range suspects {
 		t := otherTorrent{name: inventory.NameOf(s.ResourceSummary), daemon: peer.Name, doubt: unsearched}
 		if t.doubt == "" && s.OtherMount {
 			t.doubt = "a pool or network mount hides which files they are"
 		}
-		if t.doubt == "" || f.otherClient.isCertain() || f.isKeptCopy(peer, s.GetResource().GetResourceId()) {
+		if t.doubt == "" || f.isKeptCopy(peer, s.GetResource().GetResourceId()) {
 			continue
-		}
-		mayUse, err := p.mayUseSource(ctx, f, peer, s.ResourceSummary)
-		if err != nil {
-			return err
 		}
 		if s.SamePlace {
 			t.doubt = ""
 		}
-		if mayUse {
-			f.suspect(t)
-		}
+		f.suspect(t)
 	}
-	return nil
 }
 
 // sourcePlace contains all of the source's files. The footprint of a torrent without a folder is only its largest file.
@@ -247,37 +237,6 @@ func (f *Facts) resemblance() func(*pb.ResourceSummary) bool {
 	return func(r *pb.ResourceSummary) bool {
 		return r.GetSelectedBytes() > 0 && (names[inventory.NameOf(r)] || sizes[r.GetSelectedBytes()])
 	}
-}
-
-// mayUseSource is false for a torrent that is known to have files of its own. It goes by size and mtime, since either client may
-// have renamed the files. A tree lacks the files that are symbolic links.
-func (p *collector) mayUseSource(ctx context.Context, f *Facts, peer *Peer, r *pb.ResourceSummary) (bool, error) {
-	if !peer.Online {
-		return true, nil
-	}
-	tree, d, err := p.tree(ctx, peer, r.GetResource().GetResourceId())
-	if d != nil || err != nil {
-		return d.GetCode() != pb.ErrorCode_ERROR_CODE_NOT_FOUND, err
-	}
-	if !r.GetUnfinished() && slices.ContainsFunc(tree.Files, func(t File) bool { return t.Kind == kindRegular && t.Selected && t.Logical > 0 && t.Disk == 0 }) {
-		return true, nil
-	}
-	type stamp struct {
-		bytes uint64
-		mtime int64
-	}
-	theirs := map[stamp]bool{}
-	for i := range tree.Files {
-		if t := &tree.Files[i]; t.Kind == kindRegular && t.Disk > 0 {
-			theirs[stamp{t.Disk, t.Mtime}] = true
-		}
-	}
-	for s := range f.requestedFiles {
-		if theirs[stamp{s.Disk, s.Mtime}] {
-			return true, nil
-		}
-	}
-	return false, nil
 }
 
 // checkOtherClient refuses an eviction whose preview no user reads. A user may overrule it.

@@ -236,7 +236,7 @@ func summarize(f *Facts) Summary {
 	}
 	if f.Operation != evict {
 		if mode, gaps, _ := f.partfile(); gaps > 0 {
-			s.PartfileMode = trimPrefix(mode.String(), "PARTFILE_MODE_")
+			s.PartfileMode = strings.TrimPrefix(mode.String(), "PARTFILE_MODE_")
 			if mode == pb.PartfileMode_PARTFILE_MODE_DROP {
 				s.DroppedPieces = gaps
 			}
@@ -246,14 +246,7 @@ func summarize(f *Facts) Summary {
 }
 
 func methodText(m pb.MaterializeMethod) string {
-	return trimPrefix(m.String(), "MATERIALIZE_METHOD_")
-}
-
-func trimPrefix(s, prefix string) string {
-	if len(s) > len(prefix) && s[:len(prefix)] == prefix {
-		return s[len(prefix):]
-	}
-	return s
+	return strings.TrimPrefix(m.String(), "MATERIALIZE_METHOD_")
 }
 
 // warnings are what an operator should know of a plan that passed. A batch stores their codes as what the operator has agreed to,
@@ -313,19 +306,13 @@ func warnings(f *Facts) (out term.Sentences) {
 			add("no_torrent_file", "daemon %s cannot export the torrent file: the target checks digests only", f.Source.Name)
 		}
 	}
-	if f.Operation != evict {
-		if mode, gaps, _ := f.partfile(); gaps > 0 {
-			switch {
-			case mode == pb.PartfileMode_PARTFILE_MODE_DROP:
-				add("pieces_dropped", "%d pieces can be neither verified nor seeded, as you accepted", gaps)
-			case f.Operation == adopt:
-			case mode == pb.PartfileMode_PARTFILE_MODE_EXPLODE:
-				add("shared_pieces", "%d pieces also hold bytes of files that are not requested; these bytes go along, into files of those names that are "+
-					"empty for the rest", gaps)
-			default:
-				add("shared_pieces", "%d pieces also hold bytes of files that are not requested; these bytes go along in the client's part file", gaps)
-			}
-		}
+	switch mode, gaps, _ := f.partfile(); {
+	case gaps == 0 || f.Operation == evict:
+	case mode == pb.PartfileMode_PARTFILE_MODE_DROP:
+		add("pieces_dropped", "%d pieces can be neither verified nor seeded, as you accepted", gaps)
+	case f.Operation == transfer:
+		add("shared_pieces", "%d pieces also hold bytes of files that are not requested; these bytes go along, into files of those names that are "+
+			"empty for the rest", gaps)
 	}
 	if !f.OfBatch && !f.OfPolicy { // those warn once, not for each job
 		for _, text := range archive.KeepFreeWarnings(f.Policies.GetKeepFreeBytes()) {

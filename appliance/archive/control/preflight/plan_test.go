@@ -17,7 +17,7 @@ import (
 
 func planned(f *Facts) (out []string) {
 	plan(f, func(p PlannedFile) bool {
-		out = append(out, fmt.Sprintf("%d %s %s", p.Index, trimPrefix(p.Action.String(), "DELTA_ACTION_"), methodText(p.Method)))
+		out = append(out, fmt.Sprintf("%d %s %s", p.Index, strings.TrimPrefix(p.Action.String(), "DELTA_ACTION_"), methodText(p.Method)))
 		return true
 	})
 	return out

@@ -3,7 +3,6 @@ package preflight
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"sync"
 
@@ -21,10 +20,7 @@ import (
 	"signalbox/store"
 )
 
-var (
-	_ job.Preflight    = (*Preflight)(nil)
-	_ job.StorageCheck = (*Preflight)(nil)
-)
+var _ job.Preflight = (*Preflight)(nil)
 
 // Routes is what a preflight needs of package route.
 type Routes interface {
@@ -117,12 +113,11 @@ func (p *Preflight) Start(ctx context.Context) error {
 // directory; "**" stands for any number of directories. No patterns, and no Requested: every selected file. Invalid names the field that breaks a rule; NotFound: a daemon, route or parent job that
 // is not there; Unavailable: too many previews wait.
 func (p *Preflight) PreviewFiles(ctx context.Context, req job.Request, patterns []string, by string) (uuid.UUID, error) {
-	if err := validRequest(req, patterns); err != nil {
-		return uuid.Nil, err
+	if req.Requested != nil && len(patterns) > 0 {
+		return uuid.Nil, fault.Field("files", "choose files by index or by pattern, not by both")
 	}
-	text, err := json.Marshal(req)
-	if err != nil {
-		return uuid.Nil, fault.Wrap(fault.Invalid, err, "the request cannot be stored")
+	if err := cmp.Or(req.Validate(), validPatterns(patterns)); err != nil {
+		return uuid.Nil, err
 	}
 	t := task{id: uuid.New(), o: order{request: req, patterns: patterns}}
 	p.mu.Lock()
@@ -131,11 +126,11 @@ func (p *Preflight) PreviewFiles(ctx context.Context, req job.Request, patterns 
 	if full {
 		return uuid.Nil, fault.New(fault.Unavailable, "%d previews are queued; try again later", maxQueued)
 	}
-	err = p.store.Update(ctx, "preview", func(tx *store.Tx) error {
+	err := p.store.Update(ctx, "preview", func(tx *store.Tx) error {
 		if err := p.known(tx, &t.o); err != nil {
 			return err
 		}
-		v := Preview{ID: t.id, Operation: req.Operation, Request: string(text), State: Running, By: by, Warnings: []string{},
+		v := Preview{ID: t.id, Operation: req.Operation, Request: req, State: Running, By: by, Warnings: []string{},
 			Summary: Summary{Patterns: patterns}, CreatedAt: tx.Now()}
 		if err := insertPreview(tx, &v); err != nil {
 			return err
@@ -247,11 +242,6 @@ func (p *Preflight) make(ctx context.Context, t task) error {
 		p.o.Trouble(fmt.Errorf("preview %s: %w", t.id, err))
 		detail = failure(pb.ErrorCode_ERROR_CODE_INTERNAL, "try again", "the preview could not be made: "+fault.Message(err))
 	}
-	var def *pb.JobDefinition
-	if hasPlan(detail) {
-		def = draft(f)
-		detail = cmp.Or(checkDefinitionSize(f, def), detail)
-	}
 	var stated Preview
 	if hasPlan(detail) {
 		if err := p.storeFiles(ctx, t.no, f); err != nil {
@@ -262,7 +252,7 @@ func (p *Preflight) make(ctx context.Context, t task) error {
 	}
 	stated.Summary.Patterns = t.o.patterns
 	stated.SourceRev, stated.TargetRev = f.revisions()
-	return p.finish(ctx, t, &stated, def, detail)
+	return p.finish(ctx, t, &stated, f.draft, detail)
 }
 
 // hasPlan reports whether a preview has a plan to show: it passed, or lacks only consent.
@@ -302,16 +292,10 @@ func (p *Preflight) finish(ctx context.Context, t task, stated *Preview, def *pb
 			v.State, v.Error = Failed, detail
 		} else {
 			v.State, v.Draft = Passed, def
-			req := t.o.request
-			req.Destination = def.GetDestination()
+			v.Request.Destination = def.GetDestination()
 			if !v.Summary.ChangesOnly {
-				req.Requested = def.GetRequested()
+				v.Request.Requested = def.GetRequested()
 			}
-			text, err := json.Marshal(req)
-			if err != nil {
-				return fault.Wrap(fault.Internal, err, "the request cannot be stored")
-			}
-			v.Request = string(text)
 		}
 		tx.Hint(func() { p.o.Hub.Wake(PreviewKey{t.id}) })
 		return updatePreview(tx, &v)
@@ -344,19 +328,15 @@ func (p *Preflight) Check(ctx context.Context, c job.Check) (job.Outcome, error)
 	if detail != nil {
 		return outcome(detail), nil
 	}
-	def := draft(f)
-	if detail := checkDefinitionSize(f, def); detail != nil {
-		return outcome(detail), nil
-	}
 	if err := cmp.Or(p.rememberEvicted(ctx, f, c.JobNo), p.rememberRestored(ctx, f, c.JobNo)); err != nil {
 		return job.Outcome{}, err
 	}
-	return job.Outcome{Definition: def}, nil
+	return job.Outcome{Definition: f.draft}, nil
 }
 
 // outcome tells what a job waits for that did not pass.
 func outcome(d *pb.ErrorDetail) job.Outcome {
-	o := job.Outcome{Error: d, Detail: d.GetMessage()}
+	o := job.Outcome{Error: d}
 	if !d.GetRetryable() {
 		return o
 	}
@@ -368,52 +348,4 @@ func outcome(d *pb.ErrorDetail) job.Outcome {
 		o.Wait = pb.WaitReason_WAIT_REASON_RESOURCE_RESERVED
 	}
 	return o
-}
-
-// Room implements job.StorageCheck.
-func (p *Preflight) Room(ctx context.Context, r job.RoomRequest) (bool, error) {
-	peer := Peer{Ref: archive.DaemonRef{ID: r.Daemon}, Name: r.Daemon.String()}
-	entries, d, err := (&collector{Preflight: p}).roots(ctx, &peer)
-	if err != nil {
-		return false, err
-	}
-	if d != nil {
-		return false, fault.New(fault.Unavailable, "%s", d.GetMessage())
-	}
-	id, keep := r.Definition.GetDestination().GetContentRootId(), r.Definition.GetPolicies().GetKeepFreeBytes()
-	if r.Step == pb.JobStep_JOB_STEP_STAGE || r.Step == pb.JobStep_JOB_STEP_TRANSFER {
-		m, err := p.routeOf(ctx, r.Definition.GetRouteId())
-		if err != nil {
-			return false, err
-		}
-		id = m.GetTarget().GetRootId()
-		if r.Step == pb.JobStep_JOB_STEP_STAGE {
-			id, keep = m.GetSource().GetRootId(), 0
-		}
-	}
-	e := root(entries, id)
-	if e == nil || e.GetError() != nil {
-		return false, fault.New(fault.Unavailable, "root %s of daemon %s is not usable now", id, r.Daemon)
-	}
-	if e.GetFreeBytes() < keep {
-		return false, nil
-	}
-	return e.GetFreeBytes()-keep >= max(r.Need, 1), nil
-}
-
-func (p *Preflight) routeOf(ctx context.Context, id string) (*pb.Route, error) {
-	routeID, err := uuid.Parse(id)
-	if err != nil {
-		return nil, fault.New(fault.Invalid, "%q is not a UUID", id).At("route_id")
-	}
-	var m *pb.Route
-	err = p.store.View(ctx, func(tx store.Reader) error {
-		row, ok, err := route.ByID(tx, routeID)
-		if err == nil && !ok {
-			err = fault.New(fault.NotFound, "there is no route %s", id)
-		}
-		m = row.Message
-		return err
-	})
-	return m, err
 }

@@ -1,7 +1,6 @@
 package preflight_test
 
 import (
-	"encoding/json"
 	"fmt"
 	"math"
 	"slices"
@@ -40,9 +39,8 @@ func TestPreviewOfATransfer(t *testing.T) {
 	if files, err = r.pre.Files(ctx, v.ID, 1, 10); err != nil || len(files) != 1 || files[0].Index != 2 {
 		t.Errorf("second page: %v, %v", files, err)
 	}
-	var req job.Request
-	if err := json.Unmarshal([]byte(v.Request), &req); err != nil || !proto.Equal(req.Requested, archive.Span(0, 3).Message()) || req.Destination == nil {
-		t.Errorf("stored request %s: %v", v.Request, err)
+	if req := v.Request; !proto.Equal(req.Requested, archive.Span(0, 3).Message()) || req.Destination == nil {
+		t.Errorf("stored request %+v", req)
 	}
 	if list, err := r.pre.List(ctx, 0, 10); err != nil || len(list) != 1 || list[0].ID != v.ID {
 		t.Errorf("list: %v, %v", list, err)
@@ -293,11 +291,7 @@ func TestInterruptedPreviewFails(t *testing.T) {
 // check runs the preflight of a job that was started from the preview.
 func (r *rig) check(v preflight.Preview) job.Outcome {
 	r.t.Helper()
-	var req job.Request
-	if err := json.Unmarshal([]byte(v.Request), &req); err != nil {
-		r.t.Fatal(err)
-	}
-	o, err := r.pre.Check(ctx, job.Check{JobNo: 1, PreviewNo: v.No, PreviewID: v.ID, Request: req})
+	o, err := r.pre.Check(ctx, job.Check{JobNo: 1, PreviewNo: v.No, Request: v.Request})
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -410,49 +404,6 @@ func TestEvictionRestsOnACommit(t *testing.T) {
 	r.n.change("n1", func(h *held) { h.tree.Files[1].CompletedBytes = 0 })
 	if v := r.preview(req); v.Error.GetCode() != pb.ErrorCode_ERROR_CODE_UNSAFE_STATE || !strings.Contains(v.Error.GetMessage(), "e1.mkv") {
 		t.Errorf("%v", v.Error)
-	}
-}
-
-func TestRoomIsAskedFor(t *testing.T) {
-	t.Parallel()
-	r := newRig(t)
-	def := r.passed(r.transfer()).Draft
-	free := func(d *daemon, n int, bytes uint64) {
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		e := proto.CloneOf(d.roots[n])
-		e.FreeBytes = bytes
-		d.roots = slices.Clone(d.roots)
-		d.roots[n] = e
-	}
-	keep := uint64(1 << 30)
-	for _, test := range []struct {
-		step pb.JobStep
-		d    *daemon
-		root int
-		free uint64
-		need uint64
-		want bool
-	}{
-		{pb.JobStep_JOB_STEP_STAGE, r.s, 1, 500, 500, true},
-		{pb.JobStep_JOB_STEP_STAGE, r.s, 1, 499, 500, false},
-		{pb.JobStep_JOB_STEP_TRANSFER, r.n, 1, keep + 500, 500, true},
-		{pb.JobStep_JOB_STEP_TRANSFER, r.n, 1, keep + 499, 500, false},
-		{pb.JobStep_JOB_STEP_TRANSFER, r.n, 1, keep - 1, 0, false},
-		{pb.JobStep_JOB_STEP_TRANSFER, r.n, 1, keep + 1, 0, true},
-		{pb.JobStep_JOB_STEP_TRANSFER, r.n, 1, keep, 0, false},
-		{pb.JobStep_JOB_STEP_MATERIALIZE, r.n, 0, keep + 499, 500, false},
-		{pb.JobStep_JOB_STEP_MATERIALIZE, r.n, 0, keep + 500, 500, true},
-	} {
-		free(test.d, test.root, test.free)
-		got, err := r.pre.Room(ctx, job.RoomRequest{Daemon: test.d.link.Daemon.ID, Step: test.step, Definition: def, Need: test.need})
-		if err != nil || got != test.want {
-			t.Errorf("%s with %d free for %d: %v, %v", test.step, test.free, test.need, got, err)
-		}
-	}
-	r.exec(`UPDATE daemons SET online = 0`)
-	if _, err := r.pre.Room(ctx, job.RoomRequest{Daemon: r.n.link.Daemon.ID, Step: pb.JobStep_JOB_STEP_MATERIALIZE, Definition: def}); !fault.Is(err, fault.Unavailable) {
-		t.Errorf("an offline daemon: %v", err)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/job"
 )
 
 // State tells how far a preview is.
@@ -24,7 +25,7 @@ type Preview struct {
 	No         int64
 	ID         uuid.UUID
 	Operation  pb.JobOperation
-	Request    string // JSON of a job.Request; the files and the destination are filled in when it passed
+	Request    job.Request // the files and the destination are filled in when it passed
 	State      State
 	By         string
 	SourceRev  string // content revisions that it was made from; empty: not known, or absent
@@ -53,11 +54,4 @@ func (p *Preview) describe(f *Facts) {
 	p.describeGroup(f)
 	all := warnings(f)
 	p.Warnings, p.WarningCodes = all.Texts(), all.Codes()
-}
-
-// Name is something that a job keeps for itself at a daemon.
-type Name struct {
-	DaemonNo int64
-	Kind     string // as in reservations
-	Name     string
 }

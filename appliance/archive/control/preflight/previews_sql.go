@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"google.golang.org/protobuf/proto"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -19,48 +18,17 @@ import (
 
 // selectPeer reads a daemon; jobNo is a job that is not counted among its active ones.
 func selectPeer(tx store.Reader, id uuid.UUID, jobNo int64) (p Peer, ok bool, err error) {
-	var limits []byte
 	var minor uint32
 	err = tx.QueryRow(`SELECT daemon_no, id, name, role, online, paused, minor, limits,
 			(SELECT count(*) FROM archive_participants a WHERE a.daemon_no = d.daemon_no AND a.closed = 0 AND a.job_no <> ?)
 		FROM daemons d WHERE id = ? AND forgotten_at IS NULL`, jobNo, id).
-		Scan(&p.Ref.No, &p.Ref.ID, &p.Name, &p.Role, &p.Online, &p.Paused, &minor, &limits, &p.ActiveJobs)
+		Scan(&p.Ref.No, &p.Ref.ID, &p.Name, &p.Role, &p.Online, &p.Paused, &minor, archive.Column(&p.Limits), &p.ActiveJobs)
 	if ok, err = store.Found(err); !ok {
 		return p, false, err
 	}
-	p.Limits, p.Mismatch = &pb.Limits{}, archive.Mismatch(p.Name, minor, archive.Minor)
-	if _, err := archive.ReadStored(limits, p.Limits); err != nil {
-		return p, false, err
-	}
+	p.Mismatch = archive.Mismatch(p.Name, minor, archive.Minor)
 	p.Capabilities, err = registry.DaemonCapabilities(tx, p.Ref.No)
 	return p, err == nil, err
-}
-
-// reservedWords say what a reserved name is.
-var reservedWords = map[string]string{"infohash_v1": "the same torrent", "infohash_v2": "the same torrent", "tree": "the same content",
-	"resource": "the same resource", "destination": "the same destination"}
-
-// selectHolder finds an active job that holds one of the names at a daemon, and does not lend it.
-func selectHolder(tx store.Reader, names []Name, lent func(holderNo, daemonNo int64) (bool, error)) (h Holder, ok bool, err error) {
-	for _, n := range names {
-		if n.Name == "" {
-			continue
-		}
-		var no int64
-		found, err := store.Found(tx.QueryRow(`SELECT j.id, j.job_no FROM archive_reservations v JOIN archive_jobs j ON j.job_no = v.job_no
-			WHERE v.daemon_no = ? AND v.kind = ? AND v.name = ? AND v.released_at IS NULL`, n.DaemonNo, n.Kind, n.Name).Scan(&h.Job, &no))
-		lends := false
-		if found {
-			lends, err = lent(no, n.DaemonNo)
-		}
-		if err != nil || found && !lends {
-			if h.What = reservedWords[n.Kind]; n.Kind == "destination" && n.Name[0] == '/' {
-				h.What = "a torrent that shares these files"
-			}
-			return h, found, err
-		}
-	}
-	return h, false, nil
 }
 
 // selectEviction finds the latest EVICT that rests on a resource of a daemon, or has given up its source for it.
@@ -82,12 +50,9 @@ type groupTransfer struct {
 
 // selectGroupTransfers finds the latest transfers to a daemon of other torrents whose group had the resource.
 func selectGroupTransfers(tx store.Reader, targetNo int64, resourceID string) ([]groupTransfer, error) {
-	list, err := store.All(tx, func(row *store.Row) (groupTransfer, error) {
-		j, definition := groupTransfer{def: &pb.JobDefinition{}}, []byte(nil)
-		if err := row.Scan(&j.id, &definition); err != nil {
-			return j, err
-		}
-		return j, proto.Unmarshal(definition, j.def)
+	list, err := store.All(tx, func(row *store.Row) (j groupTransfer, err error) {
+		err = row.Scan(&j.id, archive.Column(&j.def))
+		return j, err
 	}, `SELECT j.id, j.definition FROM archive_reservations v CROSS JOIN archive_jobs j ON j.job_no = v.job_no
 		WHERE v.kind = 'destination' AND v.name = ? AND v.daemon_no = ? AND j.definition IS NOT NULL
 		ORDER BY v.reservation_no DESC LIMIT ?`, archive.GroupReservation(resourceID), targetNo, archive.MaxGroupMembers)
@@ -95,24 +60,13 @@ func selectGroupTransfers(tx store.Reader, targetNo int64, resourceID string) ([
 }
 
 // selectParent reads the definition and the commit of a completed job.
-func selectParent(tx store.Reader, id uuid.UUID) (*pb.JobDefinition, *pb.CommitEvidence, bool, error) {
-	var definition, evidence []byte
-	err := tx.QueryRow(`SELECT j.definition, e.evidence FROM archive_jobs j
+func selectParent(tx store.Reader, id uuid.UUID) (def *pb.JobDefinition, _ *pb.CommitEvidence, ok bool, err error) {
+	var step *pb.StepEvidence
+	ok, err = store.Found(tx.QueryRow(`SELECT j.definition, e.evidence FROM archive_jobs j
 			JOIN archive_evidence e ON e.job_no = j.job_no AND e.step = ?
 		WHERE j.id = ? AND j.state = ? AND j.`+jobsql.TransferOrAdopt+` AND j.definition IS NOT NULL`, int32(pb.JobStep_JOB_STEP_COMMIT), id,
-		int32(pb.JobState_JOB_STATE_COMPLETED)).Scan(&definition, &evidence)
-	ok, err := store.Found(err)
-	if !ok {
-		return nil, nil, false, err
-	}
-	def, step := &pb.JobDefinition{}, &pb.StepEvidence{}
-	if _, err := archive.ReadStored(definition, def); err != nil {
-		return nil, nil, false, err
-	}
-	if _, err := archive.ReadStored(evidence, step); err != nil {
-		return nil, nil, false, err
-	}
-	return def, step.GetCommit(), true, nil
+		int32(pb.JobState_JOB_STATE_COMPLETED)).Scan(archive.Column(&def), archive.Column(&step)))
+	return def, step.GetCommit(), ok, err
 }
 
 // selectChangesOnly reports a job that has requested only what its copy lacked.
@@ -151,31 +105,11 @@ type storedSummary struct {
 }
 
 func scanPreview(row *store.Row) (p Preview, err error) {
-	var (
-		draft, detail     []byte
-		summary, warnings string
-		job               uuid.NullUUID
-	)
-	if err := row.Scan(&p.No, &p.ID, &p.Operation, &p.Request, &p.State, &p.By, &p.SourceRev, &p.TargetRev, &draft, &summary, &warnings,
-		&detail, &p.JobNo, &job, &p.CreatedAt, &p.FinishedAt, &p.PlanSHA256); err != nil {
-		return p, err
-	}
 	var stored storedSummary
-	if err := store.FromJSON(summary, &stored); err != nil {
-		return p, err
-	}
-	if err := store.FromJSON(warnings, &p.Warnings); err != nil {
-		return p, err
-	}
-	p.Summary, p.WarningCodes = stored.Summary, term.PadCodes(stored.WarningCodes, p.Warnings)
-	if draft != nil {
-		p.Draft = &pb.JobDefinition{}
-		if _, err := archive.ReadStored(draft, p.Draft); err != nil {
-			return p, err
-		}
-	}
-	p.Job = job.UUID
-	p.Error, err = archive.ReadStoredDetail(detail)
+	var started uuid.NullUUID
+	err = row.Scan(&p.No, &p.ID, &p.Operation, store.JSON(&p.Request), &p.State, &p.By, &p.SourceRev, &p.TargetRev, archive.Column(&p.Draft),
+		store.JSON(&stored), store.JSON(&p.Warnings), archive.Column(&p.Error), &p.JobNo, &started, &p.CreatedAt, &p.FinishedAt, &p.PlanSHA256)
+	p.Summary, p.WarningCodes, p.Job = stored.Summary, term.PadCodes(stored.WarningCodes, p.Warnings), started.UUID
 	return p, err
 }
 
@@ -210,59 +144,26 @@ func previewsRunning(tx store.Reader) ([]Preview, error) {
 
 // PreviewFiles returns up to limit planned files after the index; with changes, only those that have one of them.
 func PreviewFiles(tx store.Reader, previewNo, after int64, limit int, changes ...Change) ([]PlannedFile, error) {
-	only, err := store.JSONText(changes)
-	if err != nil {
-		return nil, err
-	}
-	return store.All(tx, func(row *store.Row) (PlannedFile, error) {
-		var (
-			f       PlannedFile
-			logical int64
-		)
-		if err := row.Scan(&f.Index, &f.Path, &f.Action, &f.Method, &logical, &f.Warning, &f.Kind, &f.Change); err != nil {
-			return PlannedFile{}, err
-		}
-		f.Logical = uint64(logical)
-		return f, nil
+	return store.All(tx, func(row *store.Row) (f PlannedFile, err error) {
+		err = row.Scan(&f.Index, &f.Path, &f.Action, &f.Method, &f.Logical, &f.Warning, &f.Kind, &f.Change)
+		return f, err
 	}, `SELECT file_index, path, action, method, logical_bytes, warning, kind, change FROM archive_preview_files
 		WHERE preview_no = ? AND file_index > ? AND (? = 0 OR change IN (SELECT value FROM json_each(?))) ORDER BY file_index LIMIT ?`,
-		previewNo, after, len(changes), only, limit)
+		previewNo, after, len(changes), store.JSON(changes), limit)
 }
 
 func insertPreview(tx *store.Tx, p *Preview) error {
-	summary, err := store.JSONText(storedSummary{p.Summary, p.WarningCodes})
-	if err != nil {
-		return err
-	}
 	res, err := tx.Exec(`INSERT INTO archive_previews (id, operation, request, state, created_by, summary, created_at)
-		VALUES (?, ?, ?, ?, ?, ?, ?)`, p.ID, int32(p.Operation), p.Request, string(p.State), p.By, summary, p.CreatedAt)
+		VALUES (?, ?, ?, ?, ?, ?, ?)`, p.ID, int32(p.Operation), store.JSON(p.Request), string(p.State), p.By, store.JSON(storedSummary{Summary: p.Summary}), p.CreatedAt)
 	p.No = res.LastInsertID()
 	return err
 }
 
 func updatePreview(tx *store.Tx, p *Preview) error {
-	draft, err := archive.Stored(p.Draft)
-	if err != nil {
-		return err
-	}
-	detail, err := archive.Stored(p.Error)
-	if err != nil {
-		return err
-	}
-	summary, err := store.JSONText(storedSummary{p.Summary, p.WarningCodes})
-	if err != nil {
-		return err
-	}
-	if p.Warnings == nil {
-		p.Warnings = []string{}
-	}
-	warnings, err := store.JSONText(p.Warnings)
-	if err != nil {
-		return err
-	}
-	_, err = tx.Exec(`UPDATE archive_previews SET request = ?, state = ?, source_content_revision = ?, target_content_revision = ?,
-		draft = ?, summary = ?, warnings = ?, error = ?, finished_at = ?, plan_sha256 = ? WHERE preview_no = ?`, p.Request, string(p.State),
-		store.OrNull(p.SourceRev), store.OrNull(p.TargetRev), draft, summary, warnings, detail, p.FinishedAt, p.PlanSHA256, p.No)
+	_, err := tx.Exec(`UPDATE archive_previews SET request = ?, state = ?, source_content_revision = ?, target_content_revision = ?,
+		draft = ?, summary = ?, warnings = ?, error = ?, finished_at = ?, plan_sha256 = ? WHERE preview_no = ?`, store.JSON(p.Request), string(p.State),
+		store.OrNull(p.SourceRev), store.OrNull(p.TargetRev), archive.Column(&p.Draft), store.JSON(storedSummary{p.Summary, p.WarningCodes}),
+		store.JSON(append([]string{}, p.Warnings...)), archive.Column(&p.Error), p.FinishedAt, p.PlanSHA256, p.No)
 	return err
 }
 
@@ -270,7 +171,6 @@ var sqlInsertFiles = store.NewInsert("archive_preview_files", "preview_no, file_
 
 func insertFiles(tx *store.Tx, previewNo int64, files []PlannedFile) error {
 	return store.ExecMany(tx, sqlInsertFiles, []any{previewNo}, files, func(args []any, f PlannedFile) []any {
-
 		return append(args, int64(f.Index), f.Path, int32(f.Action), int32(f.Method), int64(f.Logical), f.Warning, int32(f.Kind), string(f.Change))
 	}, nil)
 }

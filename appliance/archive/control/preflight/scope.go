@@ -3,6 +3,7 @@ package preflight
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -39,11 +40,7 @@ func (f *Facts) resolve() {
 		f.omitUnkept()
 	}
 	f.omitWholeDatabases()
-	var omitted []uint32
-	for index := range f.leftOut {
-		omitted = append(omitted, index)
-	}
-	f.Requested = f.Requested.Minus(archive.Indices(omitted...))
+	f.Requested = f.Requested.Minus(archive.Indices(slices.Collect(maps.Keys(f.leftOut))...))
 	f.directories = f.takenDirectories()
 	if f.Operation != transfer {
 		return
@@ -52,9 +49,6 @@ func (f *Facts) resolve() {
 		// A definition names all directories or those above its files, and nothing between.
 		if _, out := f.leftOut[d.Index]; !out && f.SourceTree.plain() && f.Choice.everything() && !f.takes(d) && !f.ignores(d) {
 			f.leftOut[d.Index] = omission{pb.ErrorCode_ERROR_CODE_PATH_UNSAFE, "empty directories are carried only if the target tells all directories apart"}
-			if !f.differing.Empty() {
-				f.differing = f.differing.Union(archive.Indices(d.Index))
-			}
 		}
 	}
 	there := f.standing()
@@ -224,7 +218,7 @@ const consentKey = archive.ConsentDetail
 
 // checkConsent is the last check, so that nobody agrees to a job that cannot be done.
 func checkConsent(f *Facts) *pb.ErrorDetail {
-	if uint64(len(f.leftOut)) == f.differing.Count() || f.LeaveOut {
+	if len(f.leftOut) == 0 || f.LeaveOut {
 		return nil
 	}
 	first, text := f.omissions()

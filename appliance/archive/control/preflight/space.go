@@ -159,8 +159,6 @@ func (f *Facts) targetNeeds() []Need {
 	first := Need{Daemon: f.Target.Name, RootID: receive.GetRootId(), Kind: "receive", Bytes: f.deltaBytes(receive) + f.artifactBytes(),
 		KeepFree: keep, FreeBytes: receive.GetFreeBytes()}
 	second := Need{Daemon: f.Target.Name, RootID: content.GetRootId(), Kind: "content", KeepFree: keep, FreeBytes: content.GetFreeBytes()}
-	if sameFilesystem(receive, content) && content.GetProfile().GetSupportsHardlink() {
-	}
 	if copies(f.materializeMethod()) {
 		second.Bytes = f.deltaBytes(content)
 	}
@@ -179,12 +177,9 @@ func (f *Facts) targetNeeds() []Need {
 	return []Need{first}
 }
 
-// artifactBytes is the size of the partfile that goes along, or the most that fragments can take.
+// artifactBytes is the most that the fragments of shared pieces can take.
 func (f *Facts) artifactBytes() uint64 {
-	switch mode, n, _ := f.partfile(); {
-	case n > 0 && mode == pb.PartfileMode_PARTFILE_MODE_COPY:
-		return f.SourceTree.Header.GetPartfile().GetBytes()
-	case mode == pb.PartfileMode_PARTFILE_MODE_EXPLODE:
+	if mode, n, _ := f.partfile(); mode == pb.PartfileMode_PARTFILE_MODE_EXPLODE {
 		return uint64(n) * f.SourceTree.Header.GetTorrent().GetPieceBytes()
 	}
 	return 0

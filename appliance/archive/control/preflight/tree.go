@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/hex"
 	"fmt"
+	"sort"
 	"strings"
 
 	pb "signalbox/appliance/archive/archivepb"
@@ -134,19 +135,11 @@ type Tree struct {
 
 // find returns the file of an index.
 func (t *Tree) find(index uint32) (*File, bool) {
-	lo, hi := 0, len(t.Files)
-	for lo < hi {
-		mid := int(uint(lo+hi) >> 1)
-		if t.Files[mid].Index < index {
-			lo = mid + 1
-		} else {
-			hi = mid
-		}
+	i, found := sort.Find(len(t.Files), func(i int) int { return cmp.Compare(index, t.Files[i].Index) })
+	if !found {
+		return nil, false
 	}
-	if lo < len(t.Files) && t.Files[lo].Index == index {
-		return &t.Files[lo], true
-	}
-	return nil, false
+	return &t.Files[i], true
 }
 
 // top is the name under which the content stands in its directory: the first component of its paths.

@@ -88,7 +88,6 @@ func TestTransferOfAPlainTree(t *testing.T) {
 		{name: "no hard links", source: "a=111,h1 b=111,h1", with: "fat", delta: "a b", bytes: 6, warning: "become copies"},
 		{name: "file_mode", source: "a=1,m600 b=1,m644 c=1,m755", with: "file_mode", delta: "a b c", bytes: 3, warning: `to 0644 (1 entry): "T/a"`},
 		{name: "owner", source: "a=1,u2", delta: "a", bytes: 1, warning: "becomes user 1"},
-		{name: "a directory of another user", source: "d/a=1 d/", target: "d/,u2", delta: "d/a", bytes: 1, warning: "unable to write"},
 		{name: "too late a time", source: "a=1,t1 b=1,t2", with: "one-time", delta: "a b", bytes: 2, warning: `gets that one (1 entry): "T/b"`},
 		{name: "too early a time", source: "a=1", with: "one-time", delta: "a", bytes: 1, warning: "no modification time before"},
 		{name: "set-ID", source: "a=1,u2,m4755", delta: "a", bytes: 1, warning: "set-ID"},

@@ -1,7 +1,6 @@
 package preflight
 
 import (
-	"cmp"
 	"context"
 
 	pb "signalbox/appliance/archive/archivepb"
@@ -19,7 +18,7 @@ func NothingToCarry(d *pb.ErrorDetail) bool { return d.GetDetails()[presentKey] 
 // Try makes a preview that is not stored, so no job can start from it. It is for sums over thousands of resources, whose plans
 // nobody reads file by file. It waits for its turn among the stored ones. Its errors are those of PreviewFiles.
 func (p *Preflight) Try(ctx context.Context, req job.Request) (Preview, error) {
-	if err := validRequest(req, nil); err != nil {
+	if err := req.Validate(); err != nil {
 		return Preview{}, err
 	}
 	o := order{request: req}
@@ -39,9 +38,6 @@ func (p *Preflight) Try(ctx context.Context, req job.Request) (Preview, error) {
 	if err != nil {
 		return Preview{}, err
 	}
-	if hasPlan(detail) {
-		detail = cmp.Or(checkDefinitionSize(f, draft(f)), detail)
-	}
 	v := Preview{Operation: req.Operation, State: Failed, Error: detail, CreatedAt: begun}
 	if f.SourceTree != nil {
 		v.Name = f.SourceTree.Header.GetResource().GetIdentity().GetDisplayName()
@@ -55,6 +51,3 @@ func (p *Preflight) Try(ctx context.Context, req job.Request) (Preview, error) {
 	}
 	return v, nil
 }
-
-// Valid checks what of a request needs no look at anything else.
-func Valid(req job.Request) error { return validRequest(req, nil) }

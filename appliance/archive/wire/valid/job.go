@@ -115,7 +115,7 @@ func (c *checker) definition(m *pb.JobDefinition) {
 	evicts := m.Operation == pb.JobOperation_JOB_OPERATION_EVICT
 	refresh := m.Tree.GetRefresh()
 	undoes := len(refresh.GetUndoes()) > 0
-	mayBeBare := (transfers || undoes) && m.Tree != nil && slices.Contains(m.RequiredCapabilities, archive.CapBare)
+	mayBeBare := (transfers || undoes) && m.Tree != nil && slices.Contains(m.RequiredCapabilities, archive.Bare)
 	c.must(!adopts || m.TargetClientId == m.Source.ClientId, "target_client_id", "must be the client of source for ADOPT")
 	c.must(transfers == (m.RouteId != ""), "route_id", "is required for TRANSFER, and for no other operation")
 	c.must(mayBeBare || len(m.Requested.Ranges) > 0, "requested.ranges", "must not be empty")

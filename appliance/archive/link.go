@@ -8,9 +8,6 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 )
 
-// A bare resource has no bytes: it is a symbolic link at the top of a root, or a directory without files. Daemons with CapBare copy
-// such resources, and nothing evicts them.
-
 // LinkID is the resource ID of a symbolic link at the top of a root. It differs from that of a folder of the same name, so a folder
 // that a link has replaced is gone.
 func LinkID(rootID, name string) string {

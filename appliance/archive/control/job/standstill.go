@@ -4,9 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/term"
 	"signalbox/store"
 )
 
@@ -27,7 +25,7 @@ func (e *Engine) standstill(tx store.Reader, l *Listed) (*Standstill, error) {
 	if !l.transfers() {
 		return nil, nil
 	}
-	h, noWay, err := e.routes.Carries(tx, l.RouteNo)
+	h, noWay, err := e.o.Routes.Carries(tx, l.RouteNo)
 	switch now := tx.Now(); {
 	case err != nil:
 		return nil, err
@@ -58,27 +56,4 @@ func (e *Engine) standing(tx store.Reader, f Filter, before int64) (numbers []in
 		}
 	}
 	return numbers, nil
-}
-
-// explainRoute tells what the route of a TRANSFER keeps it from.
-func (jt *jobTx) explainRoute(x *telling, d Detail) error {
-	if !d.transfers() || heldBack(d) != nil {
-		return nil
-	}
-	if s := d.Standstill; s != nil && !s.Until.IsZero() {
-		x.Summary, x.waitsFor = term.Say("The job waits for the hours of its route."), "time"
-		x.say("The route transfers %s; it opens %s. What has arrived is kept.", s.hours, archive.TimePart(s.Until, jt.rtx.Now()))
-		x.NextAction = jt.does("Nothing: it continues automatically. To continue now: %s.",
-			"routes set", jt.routeID(d), "--hours always").As(term.CodeNothing)
-		return nil
-	} else if s != nil {
-		x.Summary, x.waitsFor = term.Say("The job waits until a transport of its route works."), "the route"
-		x.NextAction = jt.does("Start the source if it is offline, or fix one of the transports; the job continues automatically. To "+
-			"check now: %s.", "routes test", jt.routeID(d))
-	}
-	ready, why, err := jt.e.routes.Ready(jt.rtx, d.RouteNo)
-	if err == nil && !ready {
-		x.say("Its route is not ready: %s. What has arrived is kept.", why)
-	}
-	return err
 }
