@@ -32,7 +32,7 @@ func jobDirectory(t *testing.T) string {
 		t.Fatal(err)
 	}
 	defer root.Close()
-	if err := layout.CreateJobDir(root, job, 3); err != nil {
+	if err := layout.CreateJobDir(root, layout.JobDir(job, 3)); err != nil {
 		t.Fatal(err)
 	}
 	path := filepath.Join(dir, filepath.FromSlash(layout.JobDir(job, 3)))
@@ -56,11 +56,7 @@ func jobDirectory(t *testing.T) string {
 		Totals:    &pb.ManifestTotals{Files: 1, LogicalBytes: size, PayloadFiles: 1, PayloadLogicalBytes: size, PayloadAllocatedBytes: 4096},
 		CreatedAt: timestamppb.New(time.Unix(1e9, 0))}
 	m.Fingerprints = &pb.ManifestFingerprints{TreeSha256: layout.TreeFingerprint(m.Files)}
-	w, err := layout.WriteManifest(root, m)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := layout.WriteMarker(root, m, w, time.Unix(1e9, 0)); err != nil {
+	if _, err := layout.Seal(root, m, time.Unix(1e9, 0)); err != nil {
 		t.Fatal(err)
 	}
 	return path

@@ -2,10 +2,8 @@ package e2e
 
 import (
 	"bytes"
-	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -21,7 +19,7 @@ func TestArchiveContent(t *testing.T) {
 	t.Parallel()
 	r := newArchiveRig(t)
 	r.start()
-	r.scenes(sceneManifestAltered, scenePayloadComesLate, sceneStrayFiles, scenePayloadAltered, sceneSourceChangesWhileStaged,
+	r.scenes(sceneManifestAltered, sceneManifestComesLate, sceneStrayFiles, scenePayloadAltered, sceneSourceChangesWhileStaged,
 		sceneSourceChangesThroughLink)
 }
 
@@ -67,13 +65,13 @@ func sceneManifestAltered(r *archiveRig) {
 	kept()
 }
 
-// scenePayloadComesLate: archive 9 rows 15 and 48. Marker, manifest and payload may appear in any order: TRANSFER waits for all of
-// them, and says when nothing moves.
-func scenePayloadComesLate(r *archiveRig) {
+// sceneManifestComesLate: archive 9 row 15. Marker and manifest may appear in any order: TRANSFER waits for both, and says when
+// nothing moves.
+func sceneManifestComesLate(r *archiveRig) {
 	r.nas.Put("content", "films/a", noise(1, 1000))
 	r.nas.Put("content", "films/b", noise(2, 1000))
 	kept := untouched(r.t, r.nas.Path("content", ""))
-	for _, missing := range []string{"manifest.json", "payload/00000001"} {
+	for _, missing := range []string{"manifest.json", "ready.json"} {
 		waited := r.vault.times("transfer: waiting")
 		r.vault.onStep(pb.JobStep_JOB_STEP_TRANSFER, func(c *pb.Command) {
 			if err := os.Rename(filepath.Join(jobDir(r.nas, "outbox", c.GetJobId()), missing), r.nas.Path("outbox", "late")); err != nil {
@@ -99,7 +97,7 @@ func scenePayloadComesLate(r *archiveRig) {
 	}
 }
 
-// sceneStrayFiles: archive 9 row 49. What the manifest does not list is not content. It is reported, and goes with the job directory.
+// sceneStrayFiles: archive 9 row 49. What the manifest does not list is not content, and goes with the job directory.
 func sceneStrayFiles(r *archiveRig) {
 	t := r.t
 	r.nas.Put("content", "films/a", noise(1, 1000))
@@ -117,10 +115,7 @@ func sceneStrayFiles(r *archiveRig) {
 		stray(jobDir(r.nas, "outbox", id))
 		r.vault.once("transfer: intent", func() { stray(jobDir(r.vault, "receive", id)) })
 	})
-	j := r.await(r.run("films", nil).ID, "completed")
-	if _, e := j.step("transfer"); !strings.Contains(fmt.Sprint(e["carrier_detail"]), "sync-conflict") {
-		t.Errorf("the stray files are not reported: %v", e)
-	}
+	r.await(r.run("films", nil).ID, "completed")
 	sameListing(t, listing(t, r.vault.Path("content", "")), listing(t, r.nas.Path("content", "")))
 	kept()
 }

@@ -36,12 +36,12 @@ func (r *archiveRig) crashed(m *machine) {
 	m.Start()
 }
 
-// scenePublishedUnjournaled: archive 9 row 3. The published directory is found again; there is no second copy.
+// scenePublishedUnjournaled: archive 9 row 3. The published file is taken back and published again; there is no second copy.
 func scenePublishedUnjournaled(r *archiveRig) {
 	r.nas.Put("content", "films/a", noise(1, 1000))
 	kept := untouched(r.t, r.nas.Path("content", ""))
 	var published atomic.Bool
-	r.vault.on("publish: effect", func() { published.Store(true) })
+	r.vault.on("publish: file", func() { published.Store(true) })
 	r.vault.crashAt(daemon.EffectDone, published.Load)
 	j := r.run("films", nil)
 	if err := r.vault.Ended(); !errors.Is(err, errCrash) {
@@ -52,9 +52,6 @@ func scenePublishedUnjournaled(r *archiveRig) {
 	r.await(j.ID, "completed")
 	if again := inode(r.t, r.vault.Path("content", "films/a")); again != first {
 		r.t.Error("the file was copied again")
-	}
-	if n := r.vault.times("publish: effect"); n != 1 {
-		r.t.Errorf("published %d times", n)
 	}
 	sameListing(r.t, listing(r.t, r.vault.Path("content", "")), listing(r.t, r.nas.Path("content", "")))
 	kept()
@@ -204,13 +201,13 @@ func sceneKilledWhileClosing(r *archiveRig) {
 	kept()
 }
 
-// scenePowerLossAtManifest: archive 9 row 50. The manifest's name is lost, or it is there and whole; either way staging goes on.
+// scenePowerLossAtManifest: archive 9 row 50. The manifest's name is lost, or it is there and whole; either way it is staged again.
 func scenePowerLossAtManifest(r *archiveRig) {
 	r.nas.Put("content", "films/a", noise(1, 1000))
 	kept := untouched(r.t, r.nas.Path("content", ""))
 	for _, lost := range []bool{false, true} {
 		var dead atomic.Bool
-		g := r.nas.hold("stage: before the marker")
+		g := r.nas.hold("stage: complete")
 		r.nas.beforeFiles(func(string, beneath.Op, string) error {
 			if dead.Load() {
 				return errCrash

@@ -82,12 +82,9 @@ func verifyManifest(ctx context.Context, o *cli.Options, dir string) error {
 		return err
 	}
 	v := verdict{OK: r.OK(), Directory: dir, JobID: r.JobID, Attempt: r.Attempt, ManifestSHA256: r.ManifestSHA256, Files: r.Files, Bytes: r.Bytes,
-		Problems: []verdictProblem{}, MoreProblems: r.More, ExtraNames: r.Extras.Count, Extras: []string{}}
+		Problems: []verdictProblem{}, MoreProblems: r.More, ExtraNames: r.ExtraNames, Extras: append([]string{}, r.Extras...)}
 	for _, p := range r.Problems {
 		v.Problems = append(v.Problems, verdictProblem{protoWord(p.Code), p.Path, p.Message})
-	}
-	for _, e := range r.Extras.First {
-		v.Extras = append(v.Extras, e.Name)
 	}
 	return showVerdict(o, &v)
 }

@@ -16,6 +16,7 @@ import (
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
+	"signalbox/appliance/archive/files/layout"
 )
 
 const oneBatch = 100
@@ -79,42 +80,44 @@ func TestASharedFlushThatFailsEndsTheStep(t *testing.T) {
 // cuttingJournal cuts the power as soon as it has the first files that a step has made.
 type cuttingJournal struct {
 	daemon.Journal
-	step pb.JobStep
 	disk *beneathtest.Disk
 	made []daemon.JournalEntry
 }
 
 func (j *cuttingJournal) Put(ctx context.Context, list ...daemon.JournalEntry) error {
-	if e := list[0]; j.made == nil && e.Step == j.step && e.State != daemon.Intent && len(list) == oneBatch {
+	if e := list[0]; j.made == nil && e.State != daemon.Intent && len(list) == oneBatch {
 		j.made = list
 		j.disk.Cut()
 	}
 	return j.Journal.Put(ctx, list...)
 }
 
-func TestAJournaledBatchSurvivesAPowerCut(t *testing.T) {
+func TestASharedFlushSurvivesAPowerCut(t *testing.T) {
 	for _, kind := range []string{"ext4", "xfs"} {
 		disk := beneathtest.NewDisk(t, kind, t.TempDir())
-		for step, before := range map[pb.JobStep][]pb.JobStep{stage: nil, materialize: {stage, transfer}} {
-			r := copyingMany(t, testkit.Must(os.MkdirTemp(disk.Dir, "")))
-			r.steps(before...)
-			s := r.where(step)
-			journal := &cuttingJournal{Journal: s.journal, step: step, disk: disk}
-			s.journal = journal
-			if _, err := r.run(step); err == nil || journal.made == nil {
-				t.Fatalf("%v was not cut: %v", step, err)
-			}
+		r := copyingMany(t, testkit.Must(os.MkdirTemp(disk.Dir, "")))
+		remount := func() {
 			r.src.end()
 			r.dst.end()
 			disk.Remount()
-			for _, e := range journal.made {
-				name := e.Name
-				if step == materialize {
-					name = e.TempName
-				}
-				if got, err := os.ReadFile(s.at(e.RootID, name)); !strings.HasPrefix(string(got), "note ") {
-					t.Fatalf("%v on %s: %s has %q (%v)", step, kind, name, got, err)
-				}
+			r.start()
+		}
+		r.steps(stage)
+		disk.Cut()
+		remount()
+		if staged, err := layout.Verify(t.Context(), r.jobDir(r.src, "outbox", ""), nil); err != nil || staged.Files != oneBatch {
+			t.Fatalf("staged on %s: %+v, %v", kind, staged, err)
+		}
+		r.steps(transfer)
+		journal := &cuttingJournal{Journal: r.dst.journal, disk: disk}
+		r.dst.journal = journal
+		if _, err := r.run(materialize); err == nil || journal.made == nil {
+			t.Fatalf("MATERIALIZE was not cut: %v", err)
+		}
+		remount()
+		for _, e := range journal.made {
+			if got, err := os.ReadFile(r.dst.at(e.RootID, e.TempName)); !strings.HasPrefix(string(got), "note ") {
+				t.Fatalf("built on %s: %s has %q (%v)", kind, e.Name, got, err)
 			}
 		}
 	}

@@ -3,7 +3,6 @@ package work
 import (
 	"context"
 	"fmt"
-	"path"
 	"slices"
 
 	pb "signalbox/appliance/archive/archivepb"
@@ -13,122 +12,45 @@ import (
 	"signalbox/appliance/archive/files/layout"
 )
 
-// buildBatch builds a few files under their names in the work area, with two writes of the journal.
-func (m *build) buildBatch(ctx context.Context, files []*target) error {
-	var todo []*target
-	var before, after []daemon.JournalEntry
-	for _, f := range files {
-		if f.done {
-			continue
-		}
-		ready, err := m.ready(f)
-		if err != nil {
-			return err
-		}
-		if ready {
-			m.finished(f)
-			after = append(after, f.entry)
-			continue
-		}
-		f.entry = m.entryOf(f, 0)
-		todo = append(todo, f)
-		before = append(before, f.entry)
-	}
-	if len(before) > 0 {
-		if err := m.job.Journal.Put(ctx, before...); err != nil {
-			return err
-		}
+// buildAll makes the files that are not in place, in the work area.
+func (m *build) buildAll(ctx context.Context) error {
+	work, todo := layout.WorkDir(m.job.ID.String()), m.pending()
+	if err := m.w.makeTree(ctx, m.job, pb.JobStep_JOB_STEP_MATERIALIZE, m.to, m.toID, work); err != nil {
+		return err
 	}
 	m.w.o.Reached("materialize: intent")
-	m.together.begin(m.to, layout.WorkDir(m.job.ID.String()), len(todo))
-	defer m.together.end()
-	var failed error
+	m.flusher = m.to.FlusherFor(work, len(todo))
+	defer m.flusher.Close()
 	for _, f := range todo {
-		if failed = m.one(ctx, f); failed != nil {
-			break
+		if err := m.one(ctx, f); err != nil {
+			return err
 		}
 		m.finished(f)
-		after = append(after, f.entry)
 	}
 	m.w.o.Reached("materialize: effect")
-	// What was built before a failure is journaled, so that the rollback knows its inodes.
-	if len(after) > 0 && ctx.Err() == nil {
-		if err := m.together.flush(); err != nil {
-			return err
-		}
-		if err := m.job.Journal.Put(ctx, after...); err != nil {
-			return err
-		}
+	if err := m.flusher.Flush(); err != nil {
+		return err
 	}
-	return failed
+	// Whoever finds these inodes under the final names then knows whose they are.
+	if err := m.record(ctx, todo); err != nil {
+		return err
+	}
+	m.w.o.Reached("materialize: built")
+	return nil
 }
 
-// ready reports whether an earlier call has built the file in the work area; everything there is the job's own. A file
-// that was renamed there from the job directory is complete, for a name moves in one piece, but may lack its mode and time.
-func (m *build) ready(f *target) (bool, error) {
-	switch f.entry.State {
-	case daemon.Intent, daemon.Built, daemon.Published: // published, and the power went before the name was on the disk
-	default:
-		return false, nil
-	}
-	st, there, err := found(m.to, f.built)
-	if err != nil || !there {
-		return false, err
-	}
-	if holds(f.entry, st) {
-		f.entry.State = daemon.Built
-		return true, nil
-	}
-	if f.file.GetPayload() != "" && uint64(st.Size) == f.file.GetLogicalBytes() {
-		_, payload, err := found(m.from, path.Join(m.jobDir, f.file.GetPayload()))
-		if err != nil {
-			return false, err
-		}
-		if !payload {
-			if st, err = m.dress(f, st); err != nil {
-				return false, err
-			}
-			f.entry = identify(m.entryOf(f, pb.MaterializeMethod_MATERIALIZE_METHOD_RENAME), st)
-			f.entry.State = daemon.Built
-			return true, nil
-		}
-	}
-	return false, m.to.Unlink(f.built)
+// pending lists the files that do not stand under their final names.
+func (m *build) pending() []*target {
+	return slices.DeleteFunc(slices.Clone(m.files), func(f *target) bool { return f.done })
 }
 
-// dress gives a file in the work area its mode, time and owner, and flushes it. An inode with other names is left as it is:
-// it is also somebody else's.
-func (m *build) dress(f *target, st beneath.Stat) (beneath.Stat, error) {
-	if st.Nlink > 1 {
-		return st, nil
-	}
-	file, err := m.to.Open(f.built)
-	if err != nil {
-		return st, err
-	}
-	defer func() { _ = file.Close() }()
-	if err := unlessRefused(file.Chmod(m.w.fileMode(f.file.GetExecutable()))); err != nil {
-		return st, err
-	}
-	if _, err := m.w.dress(m.to, f.built, f.file.GetOwnership(), nil); err != nil {
-		return st, err
-	}
-	if err := unlessRefused(file.SetMtime(f.file.GetMtime().AsTime())); err != nil {
-		return st, err
-	}
-	if err := file.Sync(); err != nil {
-		return st, err
-	}
-	return file.Stat()
-}
+// linkedPayloadNames is how many names a payload has that was linked all the way: at the source, in the outbox and here.
+const linkedPayloadNames = 3
 
 // one builds one file.
 func (m *build) one(ctx context.Context, f *target) error {
 	if err := ctx.Err(); err != nil {
 		return context.Cause(ctx)
-	}
-	if err := m.makeWorkDir(path.Dir(f.file.GetPath())); err != nil {
-		return err
 	}
 	if f.file.GetKind() == pb.FileKind_FILE_KIND_SYMLINK {
 		return m.symlink(f)
@@ -142,29 +64,32 @@ func (m *build) one(ctx context.Context, f *target) error {
 	if origin := m.origins[f.file.GetLinkGroup()]; origin != nil {
 		return m.hardlink(ctx, f, origin)
 	}
-	payload := path.Join(m.jobDir, f.file.GetPayload())
-	st, err := m.from.Lstat(payload)
+	from, payload := m.from.Root, m.from.Path(f.file.GetPayload())
+	st, there, err := found(from, payload)
 	if err != nil {
 		return err
 	}
+	if !there || !st.Mode.IsRegular() || uint64(st.Size) != f.file.GetLogicalBytes() {
+		return incomplete(payload, payload+" is missing or has another size")
+	}
 	methods := m.methods()
-	if m.inodes[[2]uint64{st.Dev, st.Ino}] && m.job.Definition.GetTree() != nil && m.manifest.GetTorrent() == nil {
-		// An earlier job linked this inode under a name that is another file at the source by now.
-		return m.place(ctx, f, m.from, payload, copying(methods))
+	if st.Nlink > linkedPayloadNames && isFolder(m.job) && m.job.Definition.GetBaseline().GetBackendHasResource() {
+		// The further name may be the copy's, from an earlier job, and be another file at the source by now.
+		return m.place(ctx, f, from, payload, copying(methods))
 	}
 	source := f.file.GetOwnership()
-	dressed, err := m.w.dressedFully(m.from, payload, st, source)
+	dressed, err := m.w.dressedFully(from, payload, st, source)
 	if err != nil {
 		return err
 	}
 	if source != nil && !(dressed && st.Mtime().Equal(f.file.GetMtime().AsTime())) {
 		if st.Nlink > 1 {
 			// The attributes must change, and not on an inode that may be the source's.
-			return m.place(ctx, f, m.from, payload, copying(methods))
+			return m.place(ctx, f, from, payload, copying(methods))
 		}
 		if methods[0] != pb.MaterializeMethod_MATERIALIZE_METHOD_RENAME && slices.Contains(methods, pb.MaterializeMethod_MATERIALIZE_METHOD_HARDLINK) {
 			// A link takes the payload as it is.
-			if _, err := m.w.dress(m.from, payload, source, f.file.GetMtime()); err != nil {
+			if _, err := m.w.dress(from, payload, source, f.file.GetMtime()); err != nil {
 				return err
 			}
 		}
@@ -179,7 +104,7 @@ func (m *build) one(ctx context.Context, f *target) error {
 			return m.rename(f, payload, st)
 		}
 	}
-	return m.place(ctx, f, m.from, payload, methods)
+	return m.place(ctx, f, from, payload, methods)
 }
 
 // place builds a file from another one by the first of the methods that works.
@@ -191,7 +116,7 @@ func (m *build) place(ctx context.Context, f *target, from *beneath.Root, name s
 	// The proof of renamed and linked files is left to VERIFY, which reads every byte; copies are compared at once.
 	r, err := copyfile.Place(ctx, from, name, m.to, f.built, methods, copyfile.Options{Limit: m.w.o.Write, SkipDigest: true, Dress: dress,
 		Progress: m.meter.within, Mtime: f.file.GetMtime().AsTime(), Mode: m.w.fileMode(f.file.GetExecutable()),
-		SkipFlush: m.together.covers(), Dense: m.job.Definition.GetPolicies().GetSparsePolicy() == pb.SparsePolicy_SPARSE_POLICY_DENSE})
+		SkipFlush: m.flusher != nil, Dense: m.job.Definition.GetPolicies().GetSparsePolicy() == pb.SparsePolicy_SPARSE_POLICY_DENSE})
 	if err != nil {
 		return err
 	}
@@ -204,7 +129,7 @@ func (m *build) place(ctx context.Context, f *target, from *beneath.Root, name s
 
 // rename moves a payload whose inode has other names, without touching the inode.
 func (m *build) rename(f *target, payload string, st beneath.Stat) error {
-	if err := m.from.RenameNoReplace(payload, m.to, f.built); err != nil {
+	if err := m.from.Root.RenameNoReplace(payload, m.to, f.built); err != nil {
 		return err
 	}
 	now, err := m.to.Lstat(f.built)

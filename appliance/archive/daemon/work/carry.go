@@ -17,6 +17,8 @@ type inodes struct {
 	after    []hashcache.Key
 }
 
+func (w *Worker) inodes() *inodes { return &inodes{cache: w.o.Cache, readings: w.o.Readings} }
+
 // changed notes one change of a file's inode. after may describe it under the name that it was given.
 func (n *inodes) changed(ctx context.Context, before, after beneath.Stat) error {
 	if n.cache == nil || !after.Renamed(before) || before.CtimeNS == after.CtimeNS {

@@ -130,9 +130,6 @@ func (w *Worker) mayCommit(ctx context.Context, t *daemon.Task, want string) err
 		return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "the content has changed since it was verified"+touched(tree), "expected", verified,
 			"found", tree.Header.GetContentRevision())
 	}
-	if err := w.stillInShape(ctx, t.Job, evidence.GetVerify().GetManifestSha256()); err != nil {
-		return err
-	}
 	return w.mayActivate(ctx, t, resource, tree)
 }
 

@@ -4,7 +4,6 @@ package work_test
 
 import (
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -87,8 +86,7 @@ func TestDestinationAppears(t *testing.T) {
 			must(t, os.MkdirAll(r.dst.at("content", "shows"), 0o755))
 		}
 		theirs := r.dst.at("content", "shows/run")
-		r.dst.hooks["content"] = beneathtest.At(beneath.OpRename, map[bool]string{true: "shows", false: "shows/run"}[whole], 1, func(string) error {
-			must(t, os.MkdirAll(filepath.Dir(theirs), 0o755))
+		r.dst.hooks["content"] = beneathtest.At(beneath.OpRename, "shows/run", 1, func(string) error {
 			return os.WriteFile(theirs, []byte("theirs"), 0o600)
 		})
 		r.start()

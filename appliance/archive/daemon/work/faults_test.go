@@ -95,7 +95,7 @@ func TestOutboxDiskFills(t *testing.T) {
 	copied(t, listing(t, r.dst.paths["content"]), before)
 }
 
-// TestKilledAfterPublishing (archive 9 row 3): the published file is recognised by its inode; there is no second copy.
+// TestKilledAfterPublishing (archive 9 row 3): the published file is recognised by its inode and taken back; there is no second copy.
 func TestKilledAfterPublishing(t *testing.T) {
 	for _, whole := range []bool{true, false} {
 		r := newRig(t)
@@ -109,7 +109,7 @@ func TestKilledAfterPublishing(t *testing.T) {
 		stop := &stopper{}
 		r.restart(stop)
 		r.dst.reached = func(point string) {
-			if point == "publish: effect" || point == "publish: file" {
+			if point == "publish: file" {
 				stop.mu.Lock()
 				stop.n = stop.seen + 1
 				stop.mu.Unlock()
@@ -211,6 +211,26 @@ func TestManifestMissing(t *testing.T) {
 		cancel()
 		r.steps(materialize, verifying, commit)
 	}
+}
+
+// TestPayloadMissing (archive 9 row 48), in the shared outbox and after the transfer.
+func TestPayloadMissing(t *testing.T) {
+	const name = "payload/00000001"
+	r := newRig(t)
+	r.plainTree()
+	r.start()
+	r.transfer("shows")
+	r.steps(stage)
+	staged := r.jobDir(r.src, "outbox", name)
+	must(t, os.Rename(staged, staged+".late"))
+	if d := r.fails(transfer, pb.ErrorCode_ERROR_CODE_NOT_FOUND); !strings.Contains(d.GetMessage(), name) {
+		t.Error(d.GetMessage())
+	}
+	must(t, os.Rename(staged+".late", staged))
+	r.steps(transfer)
+	must(t, os.Remove(r.jobDir(r.dst, "receive", name)))
+	r.fails(materialize, pb.ErrorCode_ERROR_CODE_MANIFEST_INVALID)
+	same(t, "the target", listing(t, r.dst.paths["content"]), nil)
 }
 
 // TestPayloadAltered (archive 9 row 16), also of a torrent: VERIFY fails with the file's name, and there is no commit.
@@ -460,8 +480,9 @@ func TestFlushFails(t *testing.T) {
 		{transfer, "receive", beneath.OpSync, "jobs/*/payload/00000001"},
 		{transfer, "receive", beneath.OpSyncDir, "jobs/*/payload"},
 		{transfer, "receive", beneath.OpSync, "jobs/*/manifest*"},
-		{materialize, "content", beneath.OpSync, ".archive-control/work/*/tree/shows/run"},
-		{materialize, "content", beneath.OpSyncDir, ".archive-control/work/*/tree/shows"},
+		{materialize, "content", beneath.OpSync, ".archive-control/work/*/2"},
+		{materialize, "content", beneath.OpSyncDir, ".archive-control/work/*"},
+		{materialize, "content", beneath.OpSyncDir, "shows"},
 	} {
 		r := newRig(t)
 		r.plainTree()
@@ -501,7 +522,7 @@ func TestFlushFails(t *testing.T) {
 	}
 }
 
-// TestStrayFiles (archive 9 row 49): conflict copies and temporary files in the job directory are ignored and reported.
+// TestStrayFiles (archive 9 row 49): conflict copies and temporary files in the job directory are ignored.
 func TestStrayFiles(t *testing.T) {
 	r := newRig(t)
 	r.plainTree()
@@ -512,9 +533,6 @@ func TestStrayFiles(t *testing.T) {
 		must(t, os.WriteFile(r.jobDir(r.dst, "receive", name), []byte("stray"), 0o600))
 	}
 	r.steps(transfer)
-	if e := r.dst.evidence[transfer].GetTransfer(); !strings.Contains(e.GetCarrierDetail(), "4 other names ignored") {
-		t.Errorf("evidence %v", e)
-	}
 	r.steps(materialize, verifying, commit)
 	r.close()
 	copied(t, listing(t, r.dst.paths["content"]), listing(t, r.src.paths["content"]))

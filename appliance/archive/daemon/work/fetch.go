@@ -43,15 +43,14 @@ const arrived = ".arrived"
 
 // fetching is one run of TRANSFER over a carrier.
 type fetching struct {
-	w       *Worker
-	t       *daemon.Task
-	to      *beneath.Root
-	toID    string
-	attempt uint32
-	dir     string
+	w    *Worker
+	t    *daemon.Task
+	to   *beneath.Root
+	toID string
+	dir  string
 
 	// From begin on:
-	got      *layout.Received
+	got      *layout.Dir
 	marker   []byte
 	files    *arrival.Dir
 	meter    *meter
@@ -61,16 +60,15 @@ type fetching struct {
 
 // fetch is TRANSFER over a carrier (archive 6.5). It goes on with what any earlier call has brought, by whatever way.
 func (w *Worker) fetch(ctx context.Context, t *daemon.Task, c Carrier, limit *copyfile.Bucket) (*pb.StepEvidence, error) {
-	name := t.Execute.GetTransfer().GetJobDir()
-	id, attempt, ok := layout.ParseJobDir(name)
-	if !ok || id != t.Job.ID.String() {
-		return nil, failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, fmt.Sprintf("%q is not a directory of this job", name), "path", name)
+	dir, err := jobDir(t.Job, t.Execute.GetTransfer().GetJobDir())
+	if err != nil {
+		return nil, err
 	}
 	to, toID, err := w.receiveRoot(t.Job)
 	if err != nil {
 		return nil, err
 	}
-	f := &fetching{w: w, t: t, to: to, toID: toID, attempt: attempt, dir: layout.JobDir(id, attempt)}
+	f := &fetching{w: w, t: t, to: to, toID: toID, dir: dir}
 	detail, err := f.carry(ctx, c, limit)
 	var e *pb.StepEvidence
 	if err == nil {
@@ -126,15 +124,14 @@ func (f *fetching) carry(ctx context.Context, c Carrier, limit *copyfile.Bucket)
 // begin accepts the manifest, makes the job directory and finds what is there. The manifest is stored at once, so that it
 // is not sent again; without the marker it means nothing.
 func (f *fetching) begin(ctx context.Context, read ReadFunc) (err error) {
-	job := f.t.Job
 	if f.marker, err = read(layout.MarkerFile, layout.MaxMarker); err != nil {
 		return err
 	}
+	job, name := f.t.Job, path.Join(f.dir, layout.ManifestFile)
 	accept := func(manifest []byte) (err error) {
-		f.got, err = layout.Accept(job.ID.String(), f.attempt, f.marker, manifest, expectation(job, f.t.Execute.GetTransfer().GetManifestSha256()))
+		f.got, err = layout.Accept(f.to, f.dir, f.marker, manifest, expectation(job, f.t.Execute.GetTransfer().GetManifestSha256()))
 		return err
 	}
-	name := path.Join(f.dir, layout.ManifestFile)
 	manifest, err := f.to.ReadFile(name, layout.MaxManifest)
 	if err != nil || accept(manifest) != nil {
 		if manifest, err = read(layout.ManifestFile, layout.MaxManifest); err != nil {
@@ -144,21 +141,26 @@ func (f *fetching) begin(ctx context.Context, read ReadFunc) (err error) {
 			return err
 		}
 	}
-	known, err := load(ctx, job, pb.JobStep_JOB_STEP_TRANSFER)
-	if err != nil {
+	if err := f.w.makeTree(ctx, job, pb.JobStep_JOB_STEP_TRANSFER, f.to, f.toID, f.dir); err != nil {
 		return err
 	}
-	if err := f.w.makeJobDir(ctx, job, pb.JobStep_JOB_STEP_TRANSFER, known, f.to, f.toID, f.attempt); err != nil {
-		return err
-	}
-	if _, err := layout.WriteAtomic(f.to, name, manifest); err != nil {
+	if err := f.to.WriteFile(name, manifest); err != nil {
 		return err
 	}
 	f.w.o.Reached("transfer: " + layout.ManifestFile)
 	record := daemon.JournalEntry{Step: pb.JobStep_JOB_STEP_TRANSFER, Index: thing, RootID: f.toID, Name: path.Join(f.dir, arrived), State: daemon.Built}
-	files, m := f.list()
+	earlier, _, err := job.Journal.Get(ctx, record.Step, record.Index, record.Name)
+	if err != nil {
+		return err
+	}
+	files := f.got.Files()
+	m := &meter{t: f.t, files: uint32(len(files))}
+	for _, file := range files {
+		m.logical.total += uint64(file.Bytes)
+		m.data.total += uint64(file.Data)
+	}
 	f.meter = m
-	f.files, err = arrival.Open(ctx, arrival.Options{Root: f.to, Dir: f.dir, Files: files, Record: known[record.Name].Detail,
+	f.files, err = arrival.Open(ctx, arrival.Options{Root: f.to, Dir: f.dir, Files: files, Record: earlier.Detail,
 		Keep: func(ctx context.Context, durable []byte) error {
 			record.Detail = durable
 			return job.Journal.Put(ctx, record)
@@ -170,27 +172,6 @@ func (f *fetching) begin(ctx context.Context, read ReadFunc) (err error) {
 	return err
 }
 
-// list returns payload and artifacts, and a meter for them.
-func (f *fetching) list() ([]arrival.File, *meter) {
-	var files []arrival.File
-	m := counting(f.t)
-	add := func(name, sum string, bytes, data uint64) {
-		files = append(files, arrival.File{Name: name, Bytes: int64(bytes), Data: int64(data), SHA256: sum})
-		m.files++
-		m.logical.total += bytes
-		m.data.total += data
-	}
-	for _, file := range f.got.Manifest.GetFiles() {
-		if file.GetPayload() != "" {
-			add(file.GetPayload(), file.GetSha256(), file.GetLogicalBytes(), file.GetAllocatedBytes())
-		}
-	}
-	for _, a := range f.got.Manifest.GetArtifacts() {
-		add(a.GetPayload(), a.GetSha256(), a.GetBytes(), a.GetBytes())
-	}
-	return files, m
-}
-
 // seal writes the marker, if all has come.
 func (f *fetching) seal(detail string) (*pb.StepEvidence, error) {
 	for i, file := range f.files.Files() {
@@ -199,14 +180,14 @@ func (f *fetching) seal(detail string) (*pb.StepEvidence, error) {
 				file.Name, file.Bytes), "path", file.Name)
 		}
 	}
-	if err := f.got.CheckTorrent(f.to); err != nil {
+	if err := f.got.ReadTorrent(); err != nil {
 		return nil, err
 	}
-	if _, err := layout.WriteAtomic(f.to, path.Join(f.dir, layout.MarkerFile), f.marker); err != nil {
+	if err := f.to.WriteFile(f.got.Path(layout.MarkerFile), f.marker); err != nil {
 		return nil, err
 	}
 	f.w.o.Reached("transfer: " + layout.MarkerFile)
 	t := f.got.Manifest.GetTotals()
-	return &pb.StepEvidence{Evidence: &pb.StepEvidence_Transfer{Transfer: &pb.TransferEvidence{JobDir: path.Base(f.dir), ManifestSha256: f.got.ManifestSHA256,
+	return &pb.StepEvidence{Evidence: &pb.StepEvidence_Transfer{Transfer: &pb.TransferEvidence{JobDir: path.Base(f.dir), ManifestSha256: f.got.SHA256,
 		Files: t.GetPayloadFiles(), LogicalBytes: t.GetPayloadLogicalBytes(), AllocatedBytes: t.GetPayloadAllocatedBytes(), CarrierDetail: detail}}}, nil
 }

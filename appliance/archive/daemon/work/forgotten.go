@@ -63,21 +63,13 @@ func (w *Worker) addAgain(ctx context.Context, job *daemon.Job) error {
 	if err != nil || verified == nil {
 		return err
 	}
-	receive, _, err := w.receiveRoot(job)
-	if err != nil {
-		return err
-	}
-	dir, got, err := w.transferred(ctx, receive, job, verified.GetVerify().GetManifestSha256())
-	if err != nil {
-		return err
-	}
-	metainfo, meta, err := readMetainfo(receive, dir, got.Manifest)
+	got, err := w.transferred(ctx, job, verified.GetVerify().GetManifestSha256())
 	if err != nil {
 		return err
 	}
 	if err := w.reclaim(ctx, job, true); err != nil { // the process may have ended before dropForgotten did that
 		return err
 	}
-	_, err = w.register(ctx, job, addition(job, got.Manifest, metainfo), meta)
+	_, err = w.register(ctx, job, addition(job, got.Manifest, got.Metainfo), got.Torrent)
 	return err
 }

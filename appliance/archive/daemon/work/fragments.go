@@ -141,23 +141,15 @@ func (e edges) each(ctx context.Context, l lying, code pb.ErrorCode, fn func(tor
 }
 
 // fragments adds them to the job directory.
-func (s *staging) fragments(ctx context.Context, metainfo []byte) error {
+func (s *staging) fragments(ctx context.Context, meta *torrent.Metainfo) error {
 	if !explodes(s.job) {
 		return nil
-	}
-	meta, err := torrent.Parse(metainfo)
-	if err != nil {
-		return err
 	}
 	e, err := edgesOf(s.job, meta)
 	if err != nil || len(e.list) == 0 {
 		return err
 	}
-	name := layout.OnDisk(s.root, s.dir, layout.Fragments)
-	if err := s.root.Unlink(name); err != nil && !isNotFound(err) { // of an earlier process
-		return err
-	}
-	f, err := s.root.Create(name, 0o600)
+	f, err := s.root.Create(layout.OnDisk(s.root, s.dir, layout.Fragments), 0o600)
 	if err != nil {
 		return err
 	}
@@ -177,7 +169,7 @@ func (s *staging) fragments(ctx context.Context, metainfo []byte) error {
 	})
 	a.Sha256 = fmt.Sprintf("%x", sum.Sum(nil))
 	s.manifest.Artifacts = append(s.manifest.Artifacts, a)
-	return cmp.Or(err, f.Close())
+	return cmp.Or(err, f.Sync(), f.Close())
 }
 
 // proveEdges completes a reading, which passes over the pieces that need fragments. It is for jobs that rest on them: those that

@@ -207,17 +207,6 @@ func TestRollbackOnFUSELeavesAnEqualFileOfSomebodyElse(t *testing.T) {
 	same(t, "theirs", p.files(p.dst), p.files(p.src))
 }
 
-// A crash between the link and the unlink of a rename leaves the manifest or the marker with two names.
-func TestStageWithoutRenamesKilledAtEveryPoint(t *testing.T) {
-	atEveryPoint(t, func(stop *stopper) *rig {
-		r := everyKind(t).copyTree()
-		r.src.hooks["outbox"] = beneathtest.Always(beneath.OpRename, "", syscall.EINVAL)
-		r.survive(stop, stage)
-		r.steps(transfer)
-		return r
-	})
-}
-
 // A file that is written to while it is copied to the trash stays where it is.
 func TestMoveByCopyKeepsAWrite(t *testing.T) {
 	r := evicting(t, 0)

@@ -285,7 +285,7 @@ func (w *Worker) leaveGroup(ctx context.Context, t *daemon.Task, r *beneath.Root
 }
 
 func (w *Worker) linkToTrash(ctx context.Context, job *daemon.Job, r *beneath.Root, files []daemon.JournalEntry) error {
-	linked, dirs := inodes{cache: w.o.Cache, readings: w.o.Readings}, map[string]bool{}
+	linked, dirs := w.inodes(), map[string]bool{}
 	for _, f := range files {
 		if f.Method != staysInPlace {
 			continue
@@ -323,11 +323,5 @@ func (w *Worker) linkToTrash(ctx context.Context, job *daemon.Job, r *beneath.Ro
 	if err := linked.flush(ctx); err != nil {
 		return err
 	}
-	return syncDirs(r, func(each func(string)) {
-		for dir := range dirs {
-			for ; dir != "."; dir = path.Dir(dir) {
-				each(dir)
-			}
-		}
-	})
+	return r.SyncChanges(ctx)
 }

@@ -88,7 +88,7 @@ func (m *build) linkToMember(ctx context.Context, f *target) error {
 // keepMembersVerified carries the verification of the members' files over the ctime that linking and publishing gave them. VERIFY
 // reads them next, and a rollback would move the ctime again.
 func (m *build) keepMembersVerified(ctx context.Context) error {
-	linked := inodes{cache: m.w.o.Cache, readings: m.w.o.Readings}
+	linked := m.w.inodes()
 	for _, f := range m.files {
 		if f.member == nil {
 			continue

@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"path"
-	"strings"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -36,7 +35,6 @@ type inPlace struct {
 	good   daemon.JournalEntry // the file that VERIFY has proven
 	saved  string
 	pinned bool
-	path   string       // in the content
 	proven beneath.Stat // of the inode, if this call has repaired it
 }
 
@@ -76,8 +74,8 @@ func (w *Worker) repairInPlace(ctx context.Context, t *daemon.Task) error {
 	// Without this the copy would count as touched, and be read once more.
 	read := map[string]beneath.Stat{}
 	for _, f := range files {
-		if st, err := f.root.Lstat(f.old.Name); err == nil && st.Unchanged(f.proven) {
-			read[f.path] = st
+		if st, err := f.root.Lstat(f.old.Name); err == nil && st.Unchanged(f.proven) && int(f.old.Index) < tree.Files.Len() {
+			read[tree.Files.Entry(int(f.old.Index)).GetPath()] = st
 		}
 	}
 	return w.o.Readings.Verified(ctx, tree, read)
@@ -108,8 +106,7 @@ func (w *Worker) inPlaceFiles(ctx context.Context, job *daemon.Job) (files []*in
 			if pinned {
 				saved, e.TempName = e.TempName, pinName(job, e)
 			}
-			files = append(files, &inPlace{w: w, job: job, root: root, old: e, good: good, saved: saved, pinned: pinned,
-				path: strings.TrimPrefix(good.TempName, workTree(job)+"/")})
+			files = append(files, &inPlace{w: w, job: job, root: root, old: e, good: good, saved: saved, pinned: pinned})
 		}
 	}
 	return files, err
@@ -153,7 +150,7 @@ func (f *inPlace) backUp(ctx context.Context, shared bool) error {
 		}}); err != nil {
 		return err
 	}
-	return f.rename(partial, f.saved)
+	return f.rename(ctx, partial, f.saved)
 }
 
 // finish repairs the inode, gives it its name back, and leaves the backup where old versions are expected.
@@ -168,7 +165,7 @@ func (f *inPlace) finish(ctx context.Context) error {
 	if err != nil || f.pinned {
 		return err
 	}
-	return f.rename(f.saved, f.old.TempName)
+	return f.rename(ctx, f.saved, f.old.TempName)
 }
 
 func (f *inPlace) repair(ctx context.Context) error {
@@ -198,7 +195,7 @@ func (f *inPlace) repair(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := f.rename(f.old.TempName, f.old.Name); err != nil {
+	if err := f.rename(ctx, f.old.TempName, f.old.Name); err != nil {
 		return err
 	}
 	f.proven = st
@@ -265,12 +262,9 @@ func readAt(f *beneath.File, p []byte, off int64) error {
 	return err
 }
 
-func (f *inPlace) rename(from, to string) error {
+func (f *inPlace) rename(ctx context.Context, from, to string) error {
 	if err := f.root.Replace(from, to); err != nil {
 		return err
 	}
-	return syncDirs(f.root, func(each func(string)) {
-		each(path.Dir(to))
-		each(path.Dir(from))
-	})
+	return f.root.SyncChanges(ctx)
 }

@@ -40,12 +40,12 @@ func (w *Worker) markKept(ctx context.Context, job *daemon.Job, tree *backend.Tr
 }
 
 func (w *Worker) writeKept(ctx context.Context, job *daemon.Job, root *beneath.Root, rootID, place string) error {
-	known, err := load(ctx, job, pb.JobStep_JOB_STEP_VERIFY)
+	dir := layout.WorkDir(job.ID.String())
+	e, ours, err := job.Journal.Get(ctx, pb.JobStep_JOB_STEP_VERIFY, thing, dir)
 	if err != nil {
 		return err
 	}
-	dir := layout.WorkDir(job.ID.String())
-	if e, ok := known[dir]; ok && e.RootID != rootID { // the copy was moved to another root since
+	if ours && e.RootID != rootID { // the copy was moved to another root since
 		_ = w.removeTrees(ctx, job, dir, pb.JobStep_JOB_STEP_VERIFY) // the old root may be gone
 	}
 	_, there, err := found(root, dir)
@@ -53,23 +53,15 @@ func (w *Worker) writeKept(ctx context.Context, job *daemon.Job, root *beneath.R
 		return err
 	}
 	// One without an entry was made before this database was lost: the name is the job's all the same.
-	if _, ours := known[dir]; ours || !there {
-		if err := w.makeTree(ctx, job, pb.JobStep_JOB_STEP_VERIFY, known, root, rootID, dir,
-			func() error { return layout.CreateWorkDir(root, job.ID.String()) }); err != nil {
+	if ours || !there {
+		if err := w.makeTree(ctx, job, pb.JobStep_JOB_STEP_VERIFY, root, rootID, dir); err != nil {
 			return err
 		}
 	}
-	switch said, err := root.ReadFile(keeps(job), maxPath); {
-	case err == nil && string(said) == place:
+	if said, err := root.ReadFile(keeps(job), maxPath); err == nil && string(said) == place { // a full disk must not stop a purge
 		return nil
-	case err == nil:
-		if err := root.Unlink(keeps(job)); err != nil { // the content has another place since
-			return err
-		}
-	case !isNotFound(err):
-		return err
 	}
-	_, err = layout.WriteAtomic(root, keeps(job), []byte(place))
+	err = root.WriteFile(keeps(job), []byte(place))
 	w.o.Reached("verify: marked")
 	return err
 }

@@ -3,6 +3,7 @@
 package work_test
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -31,7 +32,8 @@ func (s *side) putAside(root string) (names []string) {
 }
 
 // TestDatabaseLostAtEveryPoint (archive 9 row 13) kills the machine at work at a change of a file system or a write of its journal,
-// and takes its database away: the step is made again, the copy is equal, and nothing that was there is removed.
+// and takes its database away: the step is made again, the copy is equal, and nothing that was there is removed. If payload has left
+// the job directory and is not published yet, it takes a new job.
 func TestDatabaseLostAtEveryPoint(t *testing.T) {
 	t.Parallel()
 	for _, c := range scenes {
@@ -56,7 +58,17 @@ func TestDatabaseLostAtEveryPoint(t *testing.T) {
 					r.src.evidence = evidence
 				}
 				r.restart(nil)
-				r.steps(list[at:]...)
+				if _, err := r.run(list[at]); err != nil {
+					r.failed(list[at], err, pb.ErrorCode_ERROR_CODE_MANIFEST_INVALID)
+					if list[at] != materialize {
+						t.Fatalf("%v: %v", list[at], err)
+					}
+					must(t, r.undoTarget())
+					r.next()
+					c.job(r)
+					at = -1
+				}
+				r.steps(list[at+1:]...)
 				r.steps(commit)
 				r.close()
 				c.check(t, r, source, target)
@@ -74,46 +86,21 @@ func TestDatabaseLostAtEveryPoint(t *testing.T) {
 	}
 }
 
-// TestWorkAreaOfALostDatabase: what was moved into the work area is used again, and nothing is copied twice.
-func TestWorkAreaOfALostDatabase(t *testing.T) {
+// A database from an old backup still has MATERIALIZE at work, when the job is long over and the source may be gone.
+func TestMaterializeOfAClosedJobTakesNothingBack(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	r.plainTree()
 	r.start()
 	r.transfer("shows")
-	r.def.Policies.StageMethods, r.def.Policies.MaterializeMethods = methods{bySparse}, methods{byRename}
-	before := listing(t, r.src.paths["content"])
-	r.steps(stage, transfer)
-	payload := r.jobDir(r.dst, "receive", "payload")
-	entries, err := os.ReadDir(payload)
-	must(t, err)
-	inodes := map[uint64]bool{}
-	for _, e := range entries {
-		inodes[inode(t, filepath.Join(payload, e.Name()))] = true
-	}
-	r.dst.reached = func(point string) {
-		if point == "materialize: built" {
-			r.dst.stop.n = 1
-		}
-	}
-	r.dst.start(&stopper{})
-	if _, err := r.run(materialize); err == nil {
-		t.Fatal("it was not stopped")
-	}
-	r.dst.reached = nil
-	r.dst.loseDatabase()
-	r.dst.start(nil)
-	r.steps(materialize, verifying, commit)
-	copied(t, listing(t, r.dst.paths["content"]), before)
-	for name := range before {
-		file := r.dst.at("content", name)
-		if st, err := os.Lstat(file); err == nil && st.Mode().IsRegular() && !inodes[inode(t, file)] {
-			t.Errorf("%s was copied again", name)
-		}
-	}
-	if got := r.dst.putAside("content"); len(got) != 1 || got[0] != "work/"+r.def.GetJobId() {
-		t.Errorf("put aside: %v", got)
-	}
+	r.steps(stage, transfer, materialize)
+	backup := &memory{rows: maps.Clone(r.dst.journal.(*memory).rows)}
+	r.steps(verifying, commit)
+	r.close()
+	had := listing(t, r.dst.paths["content"])
+	r.dst.journal, r.dst.record = backup, nil
+	r.fails(materialize, pb.ErrorCode_ERROR_CODE_MANIFEST_INVALID)
+	same(t, "the copy", listing(t, r.dst.paths["content"]), had)
 }
 
 // TestVerifyWithoutARecordOfTheTransfer takes the job directory whose manifest control names, and none other.

@@ -29,7 +29,7 @@ func (s *staging) describe(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.manifest = &pb.TransferManifest{Format: 1, JobId: s.job.ID.String(), Attempt: s.attempt, DefinitionSha256: s.job.Digest,
+	s.manifest = &pb.TransferManifest{Format: 1, JobId: s.job.ID.String(), Attempt: s.t.Execute.GetStepAttempt(), DefinitionSha256: s.job.Digest,
 		Source: &pb.EndpointIdentity{ClientId: def.GetSource().GetClientId(), Resource: def.GetSource(),
 			ContentRevision: def.GetSourceContentRevision(), BackendKind: about.Kind},
 		Target:  &pb.EndpointIdentity{ClientId: def.GetTargetClientId(), ContentRevision: def.GetBaseline().GetTargetContentRevision()},

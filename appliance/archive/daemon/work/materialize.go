@@ -15,7 +15,8 @@ import (
 )
 
 // materialize gives the requested files their final names on the content root's file system (archive 3.2, 7.4,
-// 7.6): built in the job's work area, then published without replacing anything. ADOPT finds them in place.
+// 7.6): built in the job's work area, then published without replacing anything. ADOPT finds them in place. A run is whole or
+// is taken back, at once if it fails, and by the next one if it is cut short.
 func (w *Worker) materialize(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, error) {
 	if undoes(t.Job) {
 		return w.undoRefreshes(ctx, t)
@@ -23,15 +24,12 @@ func (w *Worker) materialize(ctx context.Context, t *daemon.Task) (*pb.StepEvide
 	if t.Job.Definition.GetOperation() == pb.JobOperation_JOB_OPERATION_ADOPT {
 		return w.adopt(ctx, t)
 	}
-	if err := w.startOver(ctx, t.Job); err != nil {
-		return nil, err
-	}
 	m, err := w.openBuild(ctx, t)
 	if err != nil {
 		return nil, err
 	}
 	if err = m.run(ctx); err == nil {
-		return m.evidence()
+		return m.evidence(), nil
 	}
 	if !ended(ctx, err) {
 		// Names that were given are taken back, so that the next attempt, or the wind-down, finds nothing half done.
@@ -47,25 +45,28 @@ type build struct {
 	job      *daemon.Job
 	manifest *pb.TransferManifest
 	final    func(file string) string // see finalNames
-	from     *beneath.Root            // receive root
-	fromID   string
-	jobDir   string // of the job, below the receive root
+	from     *layout.Dir
 	to       *beneath.Root
 	toID     string
-	work     string          // the work area's tree, below the content root
-	known    entries         // about directories
-	made     map[string]bool // directories of the work area that this run has made or seen
 	files    []*target
 	dirs     map[string]*pb.ManifestDirectory // by final name
+	made     map[string]beneath.Stat          // the directories that this run has made
 	origins  map[uint32]*target               // by link group: what further members are linked to
-	inodes   map[[2]uint64]bool               // of the files that were in place, by device and number
 	refresh  refresh
 	meter    *meter
-	together sharedFlush
-	dropped  bool // pieces that files share with unselected ones cannot be had, and the job accepts it
+	flusher  *beneath.Flusher // nil: each file is flushed
+	dropped  bool             // pieces that files share with unselected ones cannot be had, and the job accepts it
 
-	splitPool bool               // the content root SplitsRenames
-	links     map[string]*target // see largestLinks
+	splitPool bool // the content root SplitsRenames
+}
+
+func (w *Worker) newBuild(t *daemon.Task) (*build, error) {
+	to, id, err := w.contentRoot(t.Job)
+	if err != nil {
+		return nil, err
+	}
+	return &build{w: w, t: t, job: t.Job, to: to, toID: id, splitPool: to.SplitsRenames(), dirs: map[string]*pb.ManifestDirectory{},
+		made: map[string]beneath.Stat{}, origins: map[uint32]*target{}, refresh: refresh{names: map[string]bool{}, inodes: map[uint64]uint32{}}}, nil
 }
 
 // target is one requested file with its names.
@@ -80,11 +81,9 @@ type target struct {
 	partial   string      // the file that it replaces in an extension
 	member    *memberFile // of one that another torrent has brought
 	twin      string      // a published file below the content root, to which this one is to be a hard link
+	filled    bool        // it has lost its holes
 	deferred  bool        // it has no name in the work area: see deferLink
 }
-
-// workTree is where a job builds what it publishes.
-func workTree(job *daemon.Job) string { return path.Join(layout.WorkDir(job.ID.String()), "tree") }
 
 // finalName is the name of a file below the content root.
 func finalName(job *daemon.Job, file string) string {
@@ -95,84 +94,64 @@ func finalName(job *daemon.Job, file string) string {
 const maxPath = 4095
 
 func (w *Worker) openBuild(ctx context.Context, t *daemon.Task) (*build, error) {
-	m := &build{w: w, t: t, job: t.Job, work: workTree(t.Job), known: entries{}, made: map[string]bool{},
-		dirs: map[string]*pb.ManifestDirectory{}, origins: map[uint32]*target{}, inodes: map[[2]uint64]bool{}}
+	m, err := w.newBuild(t)
+	if err != nil {
+		return nil, err
+	}
 	params := t.Execute.GetMaterialize()
-	var err error
-	if m.from, m.fromID, err = w.receiveRoot(t.Job); err != nil {
+	if m.from, err = w.received(ctx, t.Job, params.GetJobDir(), params.GetManifestSha256()); err != nil {
 		return nil, err
 	}
-	if m.to, m.toID, err = w.contentRoot(t.Job); err != nil {
+	// Only now: a database from an old backup may repeat this step when the job directory is gone, and the copy is the last one.
+	if err := w.rollback(ctx, t.Job); err != nil {
 		return nil, err
 	}
-	m.splitPool = m.to.SplitsRenames()
-	files := map[int64]daemon.JournalEntry{}
-	err = t.Job.Journal.List(ctx, func(e daemon.JournalEntry) bool {
-		if e.Index == thing {
-			m.known[e.Name] = e
-		} else {
-			files[e.Index] = e
-		}
-		return true
-	}, pb.JobStep_JOB_STEP_MATERIALIZE)
-	if err != nil {
-		return nil, err
-	}
-	got, err := w.received(ctx, m.from, t.Job, params.GetJobDir(), params.GetManifestSha256(), len(files) > 0)
-	if err != nil && len(files) == 0 {
-		got, err = m.payloadBack(ctx, err)
-	}
-	if err != nil {
-		return nil, err
-	}
-	m.manifest, m.jobDir = got.Manifest, path.Join(layout.Jobs, params.GetJobDir())
+	m.manifest = m.from.Manifest
 	want, err := requestedSet(t.Job)
 	if err != nil {
 		return nil, err
 	}
-	_, meta, err := readMetainfo(m.from, path.Base(m.jobDir), m.manifest)
-	if err != nil {
+	if m.final, err = w.finalNames(ctx, t.Job, m.manifest, m.from.Torrent); err != nil {
 		return nil, err
 	}
-	if m.final, err = w.finalNames(ctx, t.Job, m.manifest, meta); err != nil {
+	if err := m.covered(m.from.Torrent); err != nil {
 		return nil, err
 	}
-	if err := m.covered(meta); err != nil {
-		return nil, err
-	}
-	var data uint64
 	for _, f := range m.manifest.GetFiles() {
-		if !want.Contains(f.GetIndex()) || f.GetKind() == pb.FileKind_FILE_KIND_PADDING {
-			continue
+		if want.Contains(f.GetIndex()) && f.GetKind() != pb.FileKind_FILE_KIND_PADDING {
+			m.files = append(m.files, &target{file: f, final: m.final(f.GetPath())})
 		}
-		to := &target{file: f, final: m.final(f.GetPath()), built: path.Join(m.work, f.GetPath()), entry: files[int64(f.GetIndex())]}
-		if max(len(to.final), len(to.built)) > maxPath {
-			return nil, failure(pb.ErrorCode_ERROR_CODE_FILESYSTEM_LIMIT, fmt.Sprintf("the name of file %d is too long below this destination: %d bytes "+
-				"with its work area, at most %d can be used", f.GetIndex(), max(len(to.final), len(to.built)), maxPath), "path", f.GetPath())
-		}
-		data += f.GetAllocatedBytes()
-		m.files = append(m.files, to)
 	}
-	more, err := m.toSynthesize(ctx, meta)
+	more, err := m.toSynthesize(ctx, m.from.Torrent)
 	if err != nil {
 		return nil, err
-	}
-	size := m.manifest.GetTotals().GetLogicalBytes()
-	for _, to := range more {
-		to.entry = files[int64(to.file.GetIndex())]
-		size += to.file.GetLogicalBytes()
 	}
 	m.files = append(m.files, more...)
+	var size, data uint64
+	for _, f := range m.files {
+		if err := fits(f.final); err != nil {
+			return nil, err
+		}
+		f.built = path.Join(layout.WorkDir(t.Job.ID.String()), fmt.Sprint(f.file.GetIndex()))
+		size, data = size+f.file.GetLogicalBytes(), data+f.file.GetAllocatedBytes()
+	}
 	for _, d := range m.manifest.GetDirectories() {
 		final := finalName(t.Job, d.GetPath())
-		if n := max(len(final), len(path.Join(m.work, d.GetPath()))); n > maxPath {
-			return nil, failure(pb.ErrorCode_ERROR_CODE_FILESYSTEM_LIMIT, fmt.Sprintf("the name of a directory is too long below this destination: %d bytes "+
-				"with its work area, at most %d can be used", n, maxPath), "path", d.GetPath())
+		if err := fits(final); err != nil {
+			return nil, err
 		}
 		m.dirs[final] = d
 	}
 	m.meter = newMeter(t, len(m.files), size, data)
 	return m, nil
+}
+
+func fits(final string) error {
+	if len(final) <= maxPath {
+		return nil
+	}
+	return failure(pb.ErrorCode_ERROR_CODE_FILESYSTEM_LIMIT, fmt.Sprintf("the name of %s is too long below this destination: %d bytes, at most %d "+
+		"can be used", path.Base(final), len(final), maxPath), "path", final)
 }
 
 // covered applies the piece coverage rule (archive 3.3 check 11) once more, before anything is made: unless bytes of
@@ -197,72 +176,48 @@ func (m *build) covered(meta *torrent.Metainfo) error {
 }
 
 func (m *build) run(ctx context.Context) error {
-	if err := m.openRefresh(ctx); err != nil {
-		return err
-	}
-	if err := m.findInMembers(ctx); err != nil {
-		return err
-	}
-	if err := m.settle(ctx); err != nil {
-		return err
-	}
-	if err := m.w.makeTree(ctx, m.job, pb.JobStep_JOB_STEP_MATERIALIZE, m.known, m.to, m.toID, layout.WorkDir(m.job.ID.String()),
-		func() error { return layout.CreateWorkDir(m.to, m.job.ID.String()) }); err != nil {
-		return err
-	}
-	for some := range batches(m.files, func(f *target) uint64 { return f.file.GetLogicalBytes() }) {
-		if err := m.buildBatch(ctx, some); err != nil {
+	for _, part := range []func(context.Context) error{m.openRefresh, m.findInMembers, m.settle, m.buildAll, m.retire, m.publish,
+		m.keepMembersVerified} {
+		if err := part(ctx); err != nil {
 			return err
 		}
 	}
-	m.w.o.Reached("materialize: built")
-	if err := m.retire(ctx); err != nil {
-		return err
-	}
-	if err := m.publish(ctx); err != nil {
-		return err
-	}
-	return m.keepMembersVerified(ctx)
+	return nil
 }
 
-// settle looks at every final name before anything is made: what an earlier call has published, what stands there
-// already and is identical, and what is in the way (archive 9 rows 20 and 22).
+// settle looks at every final name before anything is made: what stands there already and is identical, and what is in the way
+// (archive 9 rows 20 and 22).
 func (m *build) settle(ctx context.Context) error {
-	var present []daemon.JournalEntry
 	for _, f := range m.files {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		var err error
-		if f.entry, err = afterCrash(m.job, m.to, f.entry); err != nil {
+		f.entry = m.entryOf(f)
+		switch st, there, err := m.standing(f); {
+		case err != nil:
 			return err
-		}
-		st, there, err := m.standing(f)
-		if err != nil {
-			return err
-		}
-		switch {
-		case there && (f.entry.State == daemon.Published || f.entry.State == daemon.Built) && holds(f.entry, st):
-			// Published, perhaps by a process that did not live to say so (archive 9 row 3).
-			f.done = true
 		case there:
 			if err := m.identical(ctx, f, st); err != nil {
 				return err
 			}
-			f.entry = identify(m.entryOf(f, pb.MaterializeMethod_MATERIALIZE_METHOD_ALREADY_PRESENT), st)
-			f.entry.TempName, f.entry.State = "", daemon.Published
-			f.done = true
-			present = append(present, f.entry)
+			f.entry.TempName, f.entry.Method, f.entry.State = "", hadBefore, daemon.Published
+			f.entry, f.done = identify(f.entry, st), true
+			m.finished(f)
 		case f.file.GetAction() == pb.DeltaAction_DELTA_ACTION_PRESENT_AT_TARGET && f.member == nil:
 			return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, fmt.Sprintf("%s was here when the job was planned and is not any more; "+
 				"make a new preview", f.final), "path", f.final)
 		}
-		if f.done {
-			m.inodes[[2]uint64{st.Dev, st.Ino}] = true
-			m.finished(f)
-		}
 	}
-	return putAll(ctx, m.job, present)
+	return m.record(ctx, m.files)
+}
+
+// record journals files as they are now.
+func (m *build) record(ctx context.Context, files []*target) error {
+	list := make([]daemon.JournalEntry, len(files))
+	for i, f := range files {
+		list[i] = f.entry
+	}
+	return putAll(ctx, m.job, list)
 }
 
 func (m *build) finished(f *target) {
@@ -327,20 +282,20 @@ func (m *build) identical(ctx context.Context, f *target, st beneath.Stat) error
 const symlinked = pb.MaterializeMethod_MATERIALIZE_METHOD_SYNTHESIZED
 
 // entryOf is the journal entry of a file before its effect.
-func (m *build) entryOf(f *target, method pb.MaterializeMethod) daemon.JournalEntry {
+func (m *build) entryOf(f *target) daemon.JournalEntry {
 	e := daemon.JournalEntry{Step: pb.JobStep_JOB_STEP_MATERIALIZE, Index: int64(f.file.GetIndex()), RootID: m.toID, Name: f.final,
-		TempName: f.built, Method: method, State: daemon.Intent, SHA256: f.file.GetSha256()}
+		TempName: f.built, State: daemon.Intent, SHA256: f.file.GetSha256()}
 	if keptByRepair(m.job, m.manifest, f.file) {
 		e.SHA256 = ""
 	}
 	if f.file.GetPayload() != "" {
-		e.Detail = []byte(path.Join(m.jobDir, f.file.GetPayload()))
+		e.Detail = []byte(m.from.Path(f.file.GetPayload()))
 	}
 	return e
 }
 
-// evidence proves what was made, from the journal and the published files.
-func (m *build) evidence() (*pb.StepEvidence, error) {
+// evidence tells what was made.
+func (m *build) evidence() *pb.StepEvidence {
 	e := &pb.MaterializeEvidence{Methods: map[string]uint32{}, FilesRetired: uint32(len(m.refresh.files)), RetiredBytes: m.refresh.bytes}
 	if m.dropped {
 		e.PartfileResult = pb.PartfileMode_PARTFILE_MODE_DROP
@@ -360,26 +315,14 @@ func (m *build) evidence() (*pb.StepEvidence, error) {
 		if f.synthesized() && len(f.fragments) == 0 {
 			e.PaddingSynthesized++
 		}
-		if !m.watchesHoles(f) {
-			continue
-		}
-		// Counted here, so that files of earlier calls count too.
-		st, err := m.to.Lstat(f.final)
-		if err != nil {
-			return nil, err
-		}
-		lost, err := m.dense(f, f.final, st)
-		if err != nil {
-			return nil, err
-		}
-		if lost {
+		if f.filled {
 			e.SparseLost++
-		} else {
+		} else if m.watchesHoles(f) {
 			e.SparseKept++
 		}
 	}
 	e.ProvenanceSha256 = p.sum()
-	return &pb.StepEvidence{Evidence: &pb.StepEvidence_Materialize{Materialize: e}}, nil
+	return &pb.StepEvidence{Evidence: &pb.StepEvidence_Materialize{Materialize: e}}
 }
 
 // watchesHoles reports a file whose holes the job cares about.
@@ -390,11 +333,11 @@ func (m *build) watchesHoles(f *target) bool {
 
 // dense reports that a file with holes takes more here than it may (archive 7.5). Blocks that are reserved and not
 // written count as holes: the hole map decides where the block count says too much.
-func (m *build) dense(f *target, name string, st beneath.Stat) (bool, error) {
+func (m *build) dense(f *target, st beneath.Stat) (bool, error) {
 	if !copyfile.SparseLost(int64(f.file.GetAllocatedBytes()), st.Allocated) {
 		return false, nil
 	}
-	file, err := m.to.Open(name)
+	file, err := m.to.Open(f.built)
 	if err != nil {
 		return false, err
 	}
@@ -407,13 +350,12 @@ func (m *build) dense(f *target, name string, st beneath.Stat) (bool, error) {
 	return copyfile.SparseLost(int64(f.file.GetAllocatedBytes()), data), err
 }
 
-// sparse ends the step when a file lost its holes and the policy requires them.
-func (m *build) sparse(f *target, st beneath.Stat) error {
-	if !m.watchesHoles(f) || m.job.Definition.GetPolicies().GetSparsePolicy() != pb.SparsePolicy_SPARSE_POLICY_REQUIRE {
-		return nil
+// sparse notes that a file has lost its holes, and ends the step if the policy requires them.
+func (m *build) sparse(f *target, st beneath.Stat) (err error) {
+	if m.watchesHoles(f) {
+		f.filled, err = m.dense(f, st)
 	}
-	lost, err := m.dense(f, f.built, st)
-	if err != nil || !lost {
+	if err != nil || !f.filled || m.job.Definition.GetPolicies().GetSparsePolicy() != pb.SparsePolicy_SPARSE_POLICY_REQUIRE {
 		return err
 	}
 	return failure(pb.ErrorCode_ERROR_CODE_SPARSE_LOST, fmt.Sprintf("%s has %d bytes of data at the source and takes %d here: this file "+

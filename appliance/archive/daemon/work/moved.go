@@ -25,7 +25,7 @@ func (w *Worker) verifyHeld(ctx context.Context, t *daemon.Task) (*pb.VerifyEvid
 	if err != nil && !ended(ctx, err) && t.Execute.GetVerify().GetReleased() {
 		now, _ := w.treeOf(ctx, t, resource)
 		if now != nil && now.Version() != tree.Version() {
-			return nil, failure(pb.ErrorCode_ERROR_CODE_BUSY, "the copy changed while it was read"+between(tree, now))
+			return nil, failure(pb.ErrorCode_ERROR_CODE_BUSY, "the copy changed while it was read"+touched(now))
 		}
 	}
 	if err == nil && t.Job.Definition.GetOperation() == pb.JobOperation_JOB_OPERATION_EVICT && archive.IsFolderID(resource) && w.o.Evicting != nil {

@@ -35,30 +35,30 @@ func (m *build) largestLinks() map[string]*target {
 	return links
 }
 
-// dirForLinks tries to make a directory on the disk that the links below it need. A pool makes a directory on a disk that has its
-// parent, and a rename keeps it there.
-func (m *build) dirForLinks(ctx context.Context, e daemon.JournalEntry) (made bool, err error) {
-	f := m.links[e.Name]
-	if f == nil || inForce(m.known[path.Dir(e.Name)]) { // a parent that the job made is on one disk only
+// dirForLink tries to make a directory on the disk that a link below it needs. A pool makes a directory on a disk that has its
+// parent, and a rename keeps it there. f may be nil.
+func (m *build) dirForLink(ctx context.Context, name string, f *target) (made bool, err error) {
+	if _, own := m.made[path.Dir(name)]; f == nil || own { // a parent that the job made is on one disk only
 		return false, nil
 	}
-	if !f.deferred { // the work area is on that disk
-		return m.to.RenameEmptyDir(e.TempName, e.Name) == nil, nil
+	near := f.built // the work area is on that disk, unless the link was refused there
+	if f.deferred {
+		near = f.twin
 	}
-	parent := path.Dir(f.twin)
+	parent := path.Dir(near)
 	before, err := m.to.Lstat(parent)
 	if err != nil {
 		return false, err
 	}
-	temp := daemon.JournalEntry{Step: e.Step, Index: thing, RootID: m.toID, Name: moveTemp(m.job, f.twin) + "-dir", State: daemon.Intent,
+	temp := daemon.JournalEntry{Step: pb.JobStep_JOB_STEP_MATERIALIZE, Index: thing, RootID: m.toID, Name: moveTemp(m.job, near) + "-dir", State: daemon.Intent,
 		Detail: []byte(isTree)}
 	if err := m.job.Journal.Put(ctx, temp); err != nil {
 		return false, err
 	}
-	if err := m.to.Mkdir(temp.Name, m.newDirMode(e.Name)); err != nil && !isTaken(err) {
+	if err := m.to.Mkdir(temp.Name, usable); err != nil && !isTaken(err) {
 		return false, nil // the twin's directory may be read-only, or its disk full
 	}
-	made = m.to.RenameEmptyDir(temp.Name, e.Name) == nil
+	made = m.to.RenameEmptyDir(temp.Name, name) == nil
 	if err := m.w.dropTree(ctx, m.to, temp); err != nil {
 		return false, err
 	}

@@ -2,7 +2,6 @@ package work
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -136,16 +135,9 @@ func (w *Worker) awaitSource(ctx context.Context, job *daemon.Job) bool {
 	if err != nil {
 		return false
 	}
-	there := errors.New("the job has a directory")
 	for range sourcePatience / sourcePoll {
-		err := layout.JobDirs(outbox, func(id string, _ uint32) error {
-			if id == job.ID.String() {
-				return there
-			}
-			return nil
-		})
-		if !errors.Is(err, there) || !loop.Sleep(ctx, w.o.Clock, sourcePoll) {
-			return err == nil
+		if dirs, err := layout.JobDirs(outbox, job.ID.String()); len(dirs) == 0 || !loop.Sleep(ctx, w.o.Clock, sourcePoll) {
+			return err == nil && len(dirs) == 0
 		}
 	}
 	return false

@@ -110,9 +110,6 @@ func moveBack(root *beneath.Root, e daemon.JournalEntry, about backend.Descripti
 		if err := root.RenameNoReplace(name, root, e.Name); err != nil {
 			return beneath.Stat{}, err
 		}
-		if _, err := root.SyncDir(path.Dir(e.Name)); err != nil {
-			return beneath.Stat{}, err
-		}
 		return root.Lstat(e.Name)
 	}
 	return beneath.Stat{}, nil

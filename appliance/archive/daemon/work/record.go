@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash"
 	"path"
+	"slices"
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
@@ -14,7 +15,7 @@ import (
 	"signalbox/appliance/archive/files/layout"
 )
 
-// batch is how many files share two writes of the journal: one before their effects, one after.
+// batch is how many files share a write of the journal while they are moved or removed.
 const batch = 64
 
 // thing is the index of entries that are no file of the content.
@@ -22,9 +23,8 @@ const thing = -1
 
 // Details of entries that are no file.
 const (
-	isDir     = "dir"     // a directory that the job made
-	isTree    = "tree"    // a directory with all below it that the job made and nobody else uses: a job directory, the work area
-	isContent = "content" // a directory of content that was published whole
+	isDir  = "dir"  // a directory that the job made
+	isTree = "tree" // a directory with all below it that the job made and nobody else uses: a job directory, the work area
 )
 
 // entries are a job's journal entries of one step, by name.
@@ -83,93 +83,88 @@ func reached(r *beneath.Root, name string) (beneath.Stat, bool, error) {
 	return st, there, err
 }
 
-// makeTree makes a directory that will be the job's with all below it, journaled as one thing. One that is there without
-// an entry was made by a database that is gone (archive 9 row 13), for its name holds the job's ID: nobody knows
-// what it is worth, so it is put aside, whole, for a person.
-func (w *Worker) makeTree(ctx context.Context, job *daemon.Job, step pb.JobStep, known entries, r *beneath.Root, rootID, name string, create func() error) error {
-	e, ours := known[name]
-	ours = ours && e.State != daemon.RolledBack && e.State != daemon.Removed
-	if st, there, err := found(r, name); err != nil {
+// makeTree makes a job directory or a work area, which will be the job's with all below it, journaled as one thing. One that an
+// earlier call made is used again. One that is there without an entry was made by a database that is gone (archive 9 row 13), for
+// its name holds the job's ID: nobody knows what it is worth, so it is put aside, whole, for a person.
+func (w *Worker) makeTree(ctx context.Context, job *daemon.Job, step pb.JobStep, r *beneath.Root, rootID, name string) error {
+	e, _, err := job.Journal.Get(ctx, step, thing, name)
+	if err != nil {
 		return err
-	} else if there {
-		if !ours {
-			if _, err := layout.PutAside(r, name); err != nil {
-				return failure(pb.ErrorCode_ERROR_CODE_PATH_CONFLICT, fmt.Sprintf("%s is there already, this daemon has no record of making it, and it "+
-					"cannot be put aside: %v", name, err), "path", name)
-			}
-			w.o.Reached("put aside")
-		} else if e.State == daemon.Published {
-			if sameInode(e, st) {
-				return nil
-			}
-			return failure(pb.ErrorCode_ERROR_CODE_PATH_CONFLICT, fmt.Sprintf("another directory took the place of %s", name), "path", name)
-		} else if err := w.removeTree(ctx, r, name); err != nil { // made by a call that did not live to say so, perhaps not whole
-			return err
+	}
+	st, there, err := found(r, name)
+	switch {
+	case !there:
+	case !inForce(e):
+		if _, err := layout.PutAside(r, name); err != nil {
+			return failure(pb.ErrorCode_ERROR_CODE_PATH_CONFLICT, fmt.Sprintf("%s is there already, this daemon has no record of making it, and it "+
+				"cannot be put aside: %v", name, err), "path", name)
 		}
+		err = r.SyncChanges(ctx)
+	case e.State == daemon.Intent: // made by a call that did not live to say so, perhaps not whole
+		err = w.removeTree(ctx, r, name)
+	case sameInode(e, st):
+		return nil
+	default:
+		err = failure(pb.ErrorCode_ERROR_CODE_PATH_CONFLICT, fmt.Sprintf("another directory took the place of %s", name), "path", name)
+	}
+	if err != nil {
+		return err
 	}
 	e = daemon.JournalEntry{Step: step, Index: thing, RootID: rootID, Name: name, State: daemon.Intent, Detail: []byte(isTree)}
 	if err := job.Journal.Put(ctx, e); err != nil {
 		return err
 	}
 	w.o.Reached("intent of a directory")
-	if err := create(); err != nil {
-		return err
+	if path.Dir(name) == layout.Jobs {
+		err = layout.CreateJobDir(r, name)
+	} else {
+		_, err = r.MkdirAll(name, usable)
 	}
-	st, err := r.Lstat(name)
+	if err == nil {
+		st, err = r.Lstat(name)
+	}
 	if err != nil {
 		return err
 	}
-	e = identify(e, st)
 	e.State = daemon.Published
-	known[name] = e
-	return job.Journal.Put(ctx, e)
+	return job.Journal.Put(ctx, identify(e, st))
+}
+
+// inForce reports an entry that exists and was not taken back.
+func inForce(e daemon.JournalEntry) bool {
+	return e.State == daemon.Intent || e.State == daemon.Built || e.State == daemon.Published
 }
 
 // putAll journals many entries, a few at a time.
 func putAll(ctx context.Context, job *daemon.Job, list []daemon.JournalEntry) error {
-	for start := 0; start < len(list); start += longBatch {
-		if err := job.Journal.Put(ctx, list[start:min(start+longBatch, len(list))]...); err != nil {
+	for some := range slices.Chunk(list, 8*batch) {
+		if err := job.Journal.Put(ctx, some...); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// removeTree removes a directory that the job made for itself alone. In a job directory marker and manifest go first, so
-// that what an interruption leaves is not taken for complete, and the payload's other names stay known to the cache.
+// removeTree removes a directory that the job made for itself alone. In a job directory the marker goes first, so that what an
+// interruption leaves is not taken for complete, and the payload's other names stay known to the cache.
 func (w *Worker) removeTree(ctx context.Context, r *beneath.Root, name string) error {
-	if _, _, ok := layout.ParseJobDir(path.Base(name)); ok {
-		for _, part := range []string{layout.MarkerFile, layout.ManifestFile} {
-			if err := r.Unlink(path.Join(name, part)); err != nil && !isNotFound(err) {
-				return err
-			}
-		}
-		shared := &inodes{cache: w.o.Cache, readings: w.o.Readings}
-		payload := path.Join(name, layout.Payload)
-		err := r.ReadDir(payload, func(e beneath.Entry) error {
-			if err := ctx.Err(); err != nil {
-				return err
-			}
-			if e.Type != 0 {
-				return nil
-			}
-			return shared.unlink(ctx, r, path.Join(payload, e.Name))
-		})
-		if err != nil && !isNotFound(err) {
-			return err
-		}
-		if err := shared.flush(ctx); err != nil {
-			return err
-		}
-	}
-	if err := r.RemoveAll(ctx, name); err != nil {
+	if err := dropTemp(r, path.Join(name, layout.MarkerFile)); err != nil {
 		return err
 	}
-	_, err := r.SyncDir(path.Dir(name))
-	if isNotFound(err) {
-		return nil
+	shared, payload := w.inodes(), path.Join(name, layout.Payload)
+	err := r.ReadDir(payload, func(e beneath.Entry) error {
+		if ctx.Err() != nil || e.Type != 0 {
+			return ctx.Err()
+		}
+		return shared.unlink(ctx, r, path.Join(payload, e.Name))
+	})
+	if err != nil && !isNotFound(err) {
+		return err
 	}
-	return err
+	if err := shared.flush(ctx); err != nil {
+		return err
+	}
+	return r.RemoveAll(ctx, name)
 }
 
 // provenance digests a step's entries about files in their order: what MaterializeEvidence proves.

@@ -74,7 +74,7 @@ func (m *build) notShared(ctx context.Context, tree *backend.Tree) error {
 // openRefresh finds and journals what is to be retired. Nothing changes yet.
 func (m *build) openRefresh(ctx context.Context) error {
 	if refreshOf(m.job) == nil {
-		return m.noteStanding(ctx)
+		return nil
 	}
 	retired, err := archive.ReadIndexSet("tree.refresh.retired", refreshOf(m.job).GetRetired())
 	if err != nil {
@@ -84,7 +84,6 @@ func (m *build) openRefresh(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	m.refresh = refresh{names: map[string]bool{}, inodes: map[uint64]uint32{}}
 	for _, list := range []backend.FileList{tree.Files, tree.Others} {
 		for i := 0; list != nil && i < list.Len(); i++ {
 			f := list.Entry(i)
@@ -98,7 +97,6 @@ func (m *build) openRefresh(ctx context.Context) error {
 			}
 		}
 	}
-	m.noteStaying(tree, retired)
 	all := slices.Concat(m.refresh.files, m.refresh.dirs)
 	if uint64(len(all)) != retired.Count() {
 		return failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "tree.refresh.retired must hold only indices that the copy has")
@@ -233,8 +231,7 @@ func (m *build) retire(ctx context.Context) error {
 	if err := m.w.unlock(ctx, m.job, m.to, m.toID, dirs); err != nil || len(r.inodes) == 0 {
 		return err
 	}
-	all := slices.Concat(r.files, r.dirs)
-	for _, dir := range slices.Sorted(maps.Keys(refreshTrash(m.job, all))) {
+	for _, dir := range slices.Sorted(maps.Keys(refreshTrash(m.job, slices.Concat(r.files, r.dirs)))) {
 		if _, err := m.to.MkdirAll(dir, usable); err != nil {
 			return err
 		}
@@ -243,7 +240,7 @@ func (m *build) retire(ctx context.Context) error {
 		return err
 	}
 	// The old versions are durable under their new names before anything takes their place.
-	if err := syncRetired(m.job, m.to, all); err != nil {
+	if err := m.to.SyncChanges(ctx); err != nil {
 		return err
 	}
 	m.w.o.Reached("refresh: retired")
@@ -292,32 +289,4 @@ func refreshTrash(job *daemon.Job, retired []daemon.JournalEntry) map[string]boo
 		}
 	}
 	return dirs
-}
-
-// syncRetired flushes the directories between which old versions move.
-func syncRetired(job *daemon.Job, r *beneath.Root, retired []daemon.JournalEntry) error {
-	return syncDirs(r, func(each func(string)) {
-		each(beneath.ControlDir)
-		each(path.Dir(layout.TrashDir(job.ID.String())))
-		for dir := range refreshTrash(job, retired) {
-			each(dir)
-		}
-		each(".")
-		for dir := range dirsAbove(retired) {
-			each(dir)
-		}
-	})
-}
-
-// finishRefresh gives the directories that stayed the mode, owner and time of the source. A file with other attributes was replaced.
-func (m *build) finishRefresh() error {
-	if !mirrors(m.job) {
-		return nil
-	}
-	for _, d := range slices.Backward(m.manifest.GetDirectories()) {
-		if _, err := m.w.dress(m.to, finalName(m.job, d.GetPath()), d.GetOwnership(), d.GetMtime()); err != nil {
-			return err
-		}
-	}
-	return nil
 }

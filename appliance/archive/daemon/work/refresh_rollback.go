@@ -12,16 +12,6 @@ import (
 	"signalbox/appliance/archive/files/layout"
 )
 
-// startOver takes back a refresh that an earlier call has begun. Half refreshed, the copy has revisions that nobody consented
-// to; as it was, it can be checked again.
-func (w *Worker) startOver(ctx context.Context, job *daemon.Job) error {
-	begun, err := w.refreshBegun(ctx, job)
-	if err != nil || !begun {
-		return err
-	}
-	return w.rollback(ctx, job)
-}
-
 // refreshBegun reports whether the job may have changed the copy. It holds the job when old versions are in the trash that the
 // journal does not know of: nothing tells then which names of the copy are the job's.
 func (w *Worker) refreshBegun(ctx context.Context, job *daemon.Job) (bool, error) {
@@ -93,9 +83,6 @@ func (w *Worker) unretire(ctx context.Context, job *daemon.Job) error {
 			return err
 		}
 	}
-	if err := syncRetired(job, r, back); err != nil {
-		return err
-	}
 	if len(blocked) > 0 {
 		// The entries stay in force for the next try.
 		all, err := formers(ctx, job, formerStep)
@@ -114,9 +101,6 @@ func (w *Worker) unretire(ctx context.Context, job *daemon.Job) error {
 		return err
 	}
 	if err := removeEmpty(r, refreshTrash(job, back)); err != nil {
-		return err
-	}
-	if _, err := r.SyncDir(path.Dir(layout.TrashDir(job.ID.String()))); err != nil && !isNotFound(err) {
 		return err
 	}
 	return job.Journal.Put(ctx, daemon.JournalEntry{Step: retiredStep, Index: thing, RootID: id, Name: refreshEntry, State: daemon.RolledBack})

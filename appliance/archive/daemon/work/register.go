@@ -2,7 +2,6 @@ package work
 
 import (
 	"context"
-	"path"
 	"strings"
 
 	"signalbox/appliance/archive"
@@ -171,27 +170,15 @@ func (w *Worker) halfRegistered(ctx context.Context, job *daemon.Job) (string, e
 	} else if about.Client {
 		return w.inClient(ctx, job)
 	}
-	receive, err := w.receivedFrom(ctx, job)
+	brought, err := job.Evidence(ctx, pb.JobStep_JOB_STEP_TRANSFER)
+	if err != nil || brought == nil {
+		return "", err
+	}
+	got, err := w.transferred(ctx, job, brought.GetTransfer().GetManifestSha256())
 	if err != nil {
 		return "", err
 	}
-	staged, err := job.Evidence(ctx, pb.JobStep_JOB_STEP_TRANSFER)
-	if err != nil {
-		return "", err
-	}
-	dir := staged.GetTransfer().GetJobDir()
-	if dir == "" {
-		return "", nil
-	}
-	got, err := w.received(ctx, receive, job, dir, staged.GetTransfer().GetManifestSha256(), true)
-	if err != nil {
-		return "", err
-	}
-	metainfo, _, err := readMetainfo(receive, dir, got.Manifest)
-	if err != nil {
-		return "", err
-	}
-	id, err := w.o.Backend.AddStopped(ctx, addition(job, got.Manifest, metainfo))
+	id, err := w.o.Backend.AddStopped(ctx, addition(job, got.Manifest, got.Metainfo))
 	switch backend.CodeOf(err) {
 	case pb.ErrorCode_ERROR_CODE_NOT_FOUND, pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE:
 		return "", nil
@@ -221,9 +208,6 @@ func (w *Worker) removeTrashed(job *daemon.Job, rootID string, list []backend.Tr
 	}
 	for r := range dirs {
 		if err := r.Rmdir(layout.TrashDir(job.ID.String())); err != nil && !isNotFound(err) && !isTaken(err) {
-			return err
-		}
-		if _, err := r.SyncDir(path.Dir(layout.TrashDir(job.ID.String()))); err != nil && !isNotFound(err) {
 			return err
 		}
 	}

@@ -217,12 +217,7 @@ func (w *Worker) putBack(ctx context.Context, t *daemon.Task, b *bin, journal en
 	if err := w.revert(ctx, t.Job); err != nil {
 		return err
 	}
-	return syncDirs(b.root, func(each func(string)) {
-		for _, dir := range b.dirs {
-			each(dir)
-			each(path.Join(b.dir, dir))
-		}
-	})
+	return b.root.SyncChanges(ctx)
 }
 
 // remove removes the directories of the trash that are empty now.

@@ -3,8 +3,9 @@ package work
 import (
 	"context"
 	"fmt"
+	"maps"
 	"path"
-	"sort"
+	"slices"
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
@@ -123,13 +124,13 @@ func (w *Worker) rollback(ctx context.Context, job *daemon.Job) error {
 	if err := w.visit(dirs, unlockDir); err != nil {
 		return err
 	}
+	if err := w.returnToTrash(ctx, job); err != nil {
+		return err
+	}
 	if err := w.rollbackNames(ctx, job); err != nil {
 		return err
 	}
 	if refreshed {
-		if err := w.returnToTrash(ctx, job); err != nil {
-			return err
-		}
 		return w.unretire(ctx, job)
 	}
 	return w.revert(ctx, job)
@@ -139,11 +140,7 @@ func (w *Worker) rollback(ctx context.Context, job *daemon.Job) error {
 // further attempt finds it.
 func (w *Worker) rollbackNames(ctx context.Context, job *daemon.Job) error {
 	var files, dirs []daemon.JournalEntry
-	holding := map[string]bool{} // directories that files of the job are or were in
 	err := job.Journal.List(ctx, func(e daemon.JournalEntry) bool {
-		if e.Index != thing {
-			holding[path.Dir(e.Name)] = true
-		}
 		switch {
 		case e.State == daemon.RolledBack || e.State == daemon.Removed:
 		case e.Index == thing:
@@ -160,9 +157,11 @@ func (w *Worker) rollbackNames(ctx context.Context, job *daemon.Job) error {
 	if err != nil {
 		return err
 	}
-	from, err := w.receivedFrom(ctx, job)
-	if err != nil {
-		return err
+	var from *beneath.Root
+	if len(files) > 0 { // the undo of a refresh has none, and no route
+		if from, err = w.receivedFrom(ctx, job); err != nil {
+			return err
+		}
 	}
 	old, err := unretired(ctx, job, to)
 	if err != nil {
@@ -199,7 +198,7 @@ func (w *Worker) rollbackNames(ctx context.Context, job *daemon.Job) error {
 			return err
 		}
 	}
-	return w.rollbackDirs(ctx, job, to, dirs, holding)
+	return w.rollbackDirs(ctx, job, to, dirs, dirsAbove(files))
 }
 
 // unlockMade unlocks the directories that the job has published read-only.
@@ -296,46 +295,31 @@ func giveBack(e daemon.JournalEntry, st beneath.Stat, name string, from, to *ben
 	return to.Unlink(name)
 }
 
-// rollbackDirs removes the directories that the job made, deepest first, as far as nobody else put anything into them.
+// rollbackDirs removes the directories that the job made, as far as nobody else put anything into them. An intent does not tell
+// whether the job came to make its directory; the name was free then, and an empty directory is no loss.
 func (w *Worker) rollbackDirs(ctx context.Context, job *daemon.Job, to *beneath.Root, dirs []daemon.JournalEntry, holding map[string]bool) error {
 	made := map[string]bool{}
-	for _, d := range dirs {
-		if string(d.Detail) == isTree {
-			continue
+	for i, d := range dirs {
+		st, there, err := reached(to, d.Name)
+		switch {
+		case !there:
+		case string(d.Detail) == isTree:
+			err = w.dropTree(ctx, to, d)
+		case st.Mode.IsDir() && (d.Inode == 0 || sameInode(d, st)):
+			made[d.Name] = true
 		}
-		_, mine, err := ours(to, d.Name, d)
 		if err != nil {
 			return err
 		}
-		if !mine {
-			continue
-		}
-		made[d.Name] = true
-		if string(d.Detail) == isContent { // the directories below came with it
-			for dir := range holding {
-				for p := dir; len(p) > len(d.Name) && p[:len(d.Name)+1] == d.Name+"/"; p = path.Dir(p) {
-					made[p] = true
-				}
-			}
-		}
-	}
-	names := make([]string, 0, len(made))
-	for name := range made {
-		names = append(names, name)
-	}
-	sort.Sort(sort.Reverse(sort.StringSlice(names))) // a directory sorts before what is below it
-	for _, name := range names {
-		if err := to.Rmdir(name); err != nil && !isNotFound(err) && !isTaken(err) {
-			return err
-		}
-	}
-	for i := range dirs {
-		if string(dirs[i].Detail) == isTree {
-			if err := w.dropTree(ctx, to, dirs[i]); err != nil {
-				return err
-			}
-		}
 		dirs[i].State = daemon.RolledBack
+	}
+	for _, dir := range slices.Sorted(maps.Keys(holding)) { // earlier versions made a whole tree under one entry
+		if made[path.Dir(dir)] {
+			made[dir] = true
+		}
+	}
+	if err := removeEmpty(to, made); err != nil {
+		return err
 	}
 	w.o.Reached("rollback: directories")
 	return putAll(ctx, job, dirs)

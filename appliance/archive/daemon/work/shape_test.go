@@ -13,7 +13,6 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -124,7 +123,7 @@ func TestTreeCopyAtEveryPoint(t *testing.T) {
 	}
 }
 
-// NFS cannot rename without replacing, so directories are made in place there.
+// NFS cannot rename without replacing.
 func TestTreeCopyToAShareKilledAtEveryPoint(t *testing.T) {
 	atEveryPoint(t, func(stop *stopper) *rig {
 		r := everyKind(t).copyTree()
@@ -266,34 +265,20 @@ func TestFileSystemThatKeepsLess(t *testing.T) {
 	}
 }
 
-func TestVerifyAndCommitProveTheShape(t *testing.T) {
+func TestVerifyProvesTheShape(t *testing.T) {
 	for _, c := range []struct {
 		name, says string
 		change     func(name string) error
 	}{
 		{"t/empty", "is missing", os.Remove},
-		{"t/empty", "has mode 0777 and must have 0750", func(name string) error { return os.Chmod(name, 0o777) }},
-		{"t/a", "has mode 0666 and must have 0644", func(name string) error { return os.Chmod(name, 0o666) }},
-		{"t/a", "has the time", func(name string) error { return os.Chtimes(name, old, old.Add(time.Hour)) }},
-		{"t/a", "belongs to 4711", func(name string) error { return os.Chown(name, 4711, -1) }},
 		{"t/link", "leads to a and must lead to ./a", func(name string) error { return errors.Join(os.Remove(name), os.Symlink("a", name)) }},
-		{"t/b", "is no longer a hard link to t/a", func(name string) error {
-			return errors.Join(os.Remove(name), os.WriteFile(name, []byte("1"), 0o644), os.Chtimes(name, old, old))
-		}},
 	} {
 		t.Run(c.says, func(t *testing.T) {
 			r := newRig(t)
 			r.src.plant(old, "a=1", "b+a", "link>./a", "empty/")
 			r.dst.hooks["receive"] = elsewhere
-			r.copyTree().steps(stage, transfer, materialize, verifying)
-			err := c.change(r.dst.at("content", c.name))
-			if errors.Is(err, fs.ErrPermission) {
-				needs.Root(t)
-			}
-			must(t, err)
-			if _, err := r.run(commit); err == nil || r.dst.record != nil {
-				t.Error("it was committed")
-			}
+			r.copyTree().steps(stage, transfer, materialize)
+			must(t, c.change(r.dst.at("content", c.name)))
 			if d := r.fails(verifying, pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE); !strings.Contains(d.GetMessage(), c.name+" "+c.says) {
 				t.Error(d.GetMessage())
 			}
@@ -323,14 +308,4 @@ func TestLinksAtTheTargetAreNotFollowed(t *testing.T) {
 		r.fails(materialize, code)
 		same(t, link, r.dst.portrait(), had)
 	}
-}
-
-func TestVerifyProvesTheDirectoriesThatARefreshKept(t *testing.T) {
-	r := newRig(t)
-	r.src.plant(old, "a=1")
-	r.dst.plant(old, "a=1")
-	r.refresh([]string{"a"}, nil)
-	r.steps(materialize, verifying)
-	must(t, os.Chmod(r.dst.at("content", "t"), 0o777))
-	r.fails(verifying, pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE)
 }

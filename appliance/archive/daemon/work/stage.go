@@ -1,7 +1,9 @@
 package work
 
 import (
+	"cmp"
 	"context"
+	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
 	"io/fs"
@@ -17,18 +19,25 @@ import (
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/copyfile"
 	"signalbox/appliance/archive/files/layout"
+	"signalbox/appliance/archive/files/torrent"
 	"signalbox/appliance/archive/files/xattr"
 )
 
 // stage makes the job directory in the outbox (archive 3.2, 7.1, 7.3). Every requested inode is read once, unless the backend has
-// hashed it as it is; those that the target lacks are linked, cloned or copied under neutral names; manifest and
-// marker come last. The source's content is only read.
+// hashed it as it is; those that the target lacks are linked, cloned or copied under neutral names; manifest and marker come last.
+// The source's content is only read. What an earlier call has left is removed, so only the directory itself is journaled.
 func (w *Worker) stage(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, error) {
-	s := &staging{w: w, t: t, job: t.Job, attempt: t.Execute.GetStepAttempt()}
-	err := s.run(ctx)
+	s := &staging{w: w, t: t, job: t.Job, linked: w.inodes(), dir: layout.JobDir(t.Job.ID.String(), t.Execute.GetStepAttempt())}
+	discard := func() error { return w.removeTrees(ctx, t.Job, s.dir, pb.JobStep_JOB_STEP_STAGE) }
+	if err := discard(); err != nil {
+		return nil, err
+	}
+	staged, err := s.run(ctx)
 	if err != nil && !ended(ctx, err) {
-		// An attempt that failed is given up whole: the next one has a directory of its own (archive 9 row 2).
-		err = afterwards(err, w.giveUp(ctx, t.Job, s.rootID, s.dir))
+		err = afterwards(err, discard()) // archive 9 row 2
+	}
+	if err == nil {
+		w.o.Reached("stage: complete")
 	}
 	if wake := w.wake(ctx, t.Job); err == nil && wake != nil {
 		err = wake
@@ -36,7 +45,7 @@ func (w *Worker) stage(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, e
 	if err != nil {
 		return nil, err
 	}
-	return s.evidence(), nil
+	return s.evidence(staged), nil
 }
 
 // staging is one run of STAGE.
@@ -44,77 +53,40 @@ type staging struct {
 	w        *Worker
 	t        *daemon.Task
 	job      *daemon.Job
-	attempt  uint32
 	root     *beneath.Root // outbox
-	rootID   string
 	dir      string
-	known    entries
 	tree     *backend.Tree
 	content  *beneath.Root
 	manifest *pb.TransferManifest
-	written  layout.Written
 	meter    *meter
-	linked   inodes
-	together sharedFlush
+	linked   *inodes
+	flusher  *beneath.Flusher            // nil: each file is flushed
 	firsts   map[uint32]*pb.ManifestFile // of each link group: the one member that is read
 	place    map[uint32]int              // in the tree, by the index of each requested file
 	copied   map[uint32]bool             // see inUse
 	date     *timestamppb.Timestamp      // see oldest
 }
 
-func (s *staging) run(ctx context.Context) error {
-	var err error
-	if s.root, s.rootID, err = s.w.outboxRoot(s.job); err != nil {
-		return err
-	}
-	s.dir = layout.JobDir(s.job.ID.String(), s.attempt)
-	if s.known, err = load(ctx, s.job, pb.JobStep_JOB_STEP_STAGE); err != nil {
-		return err
-	}
-	if e, ours := s.known[s.dir]; ours && e.State == daemon.Published {
-		// An earlier process may have written the manifest; what it says is then true for good.
-		s.manifest, s.written, err = layout.ReadManifest(s.root, s.job.ID.String(), s.attempt)
-		if err == nil {
-			return s.seal(ctx)
-		}
-		if !isNotFound(err) {
-			return err
+func (s *staging) run(ctx context.Context) (*layout.Dir, error) {
+	for _, part := range []func(context.Context) error{s.source, s.makeDir, s.describe, s.noteSent, s.files, s.artifacts, s.stillAsListed} {
+		if err := part(ctx); err != nil {
+			return nil, err
 		}
 	}
-	if err := s.source(ctx); err != nil {
-		return err
-	}
-	if err := s.w.makeJobDir(ctx, s.job, pb.JobStep_JOB_STEP_STAGE, s.known, s.root, s.rootID, s.attempt); err != nil {
-		return err
-	}
-	if err := s.describe(ctx); err != nil {
-		return err
-	}
-	if err := s.noteSent(ctx); err != nil {
-		return err
-	}
-	s.linked.cache, s.linked.readings = s.w.o.Cache, s.w.o.Readings
-	if err := s.files(ctx); err != nil {
-		return err
-	}
-	if err := s.linked.flush(ctx); err != nil {
-		return err
-	}
-	if err := s.artifacts(ctx); err != nil {
-		return err
-	}
-	if err := s.stillAsListed(ctx); err != nil {
-		return err
-	}
-	if err := s.asHashed(); err != nil {
-		return err
+	if err := cmp.Or(s.asHashed(), s.root.SyncChanges(ctx)); err != nil {
+		return nil, err
 	}
 	s.finish()
 	s.w.o.Reached("stage: before the manifest")
-	if s.written, err = layout.WriteManifest(s.root, s.manifest); err != nil {
+	return layout.Seal(s.root, s.manifest, s.w.o.Clock.Now())
+}
+
+func (s *staging) makeDir(ctx context.Context) (err error) {
+	id := s.job.Route.GetSource().GetRootId()
+	if s.root, err = s.w.root(id, "outbox root of the route"); err != nil {
 		return err
 	}
-	return s.mark()
+	return s.w.makeTree(ctx, s.job, pb.JobStep_JOB_STEP_STAGE, s.root, id, s.dir)
 }
 
 // stillAsListed makes sure that nothing of the tree changed while it was read, and that nobody began to work on it (archive 9 rows
@@ -131,24 +103,9 @@ func (s *staging) stillAsListed(ctx context.Context) error {
 		return err
 	}
 	if again.Header.GetContentRevision() != s.tree.Header.GetContentRevision() {
-		return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "the content changed while it was staged"+between(s.tree, again)+"; make a new preview")
+		return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "the content changed while it was staged"+touched(again)+"; make a new preview")
 	}
 	return s.asPreviewed(again)
-}
-
-// seal writes the marker for the manifest of an earlier process, unless that one did.
-func (s *staging) seal(ctx context.Context) error {
-	_, err := layout.Receive(ctx, s.root, s.job.ID.String(), s.attempt, expectation(s.job, s.written.SHA256))
-	if layout.IsNotReady(err) {
-		return s.mark()
-	}
-	return err
-}
-
-func (s *staging) mark() error {
-	s.w.o.Reached("stage: before the marker")
-	_, err := layout.WriteMarker(s.root, s.manifest, s.written, s.w.o.Clock.Now())
-	return err
 }
 
 // source looks at the content before anything is made.
@@ -234,87 +191,29 @@ func (s *staging) files(ctx context.Context) error {
 	if len(methods) == 0 {
 		methods = defaults.GetStageMethods()
 	}
-	for some := range batches(s.manifest.Files, (*pb.ManifestFile).GetLogicalBytes) {
-		if err := s.stageBatch(ctx, some, methods); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (s *staging) stageBatch(ctx context.Context, files []*pb.ManifestFile, methods []pb.MaterializeMethod) error {
-	var before, after []daemon.JournalEntry
-	for _, f := range files {
-		if f.GetPayload() == "" {
-			continue
-		}
-		name := path.Join(s.dir, f.GetPayload())
-		if done, err := s.staged(f, name); err != nil {
-			return err
-		} else if !done {
-			before = append(before, daemon.JournalEntry{Step: pb.JobStep_JOB_STEP_STAGE, Index: int64(f.GetIndex()), RootID: s.rootID, Name: name, State: daemon.Intent})
-		}
-	}
-	if len(before) > 0 {
-		if err := s.job.Journal.Put(ctx, before...); err != nil {
-			return err
-		}
-	}
 	s.w.o.Reached("stage: intent")
-	s.together.begin(s.root, s.dir, len(before))
-	defer s.together.end()
-	for _, f := range files {
+	s.flusher = s.root.FlusherFor(s.dir, len(s.manifest.Files))
+	defer s.flusher.Close()
+	for _, f := range s.manifest.Files {
 		if first := s.firsts[f.GetLinkGroup()]; first != nil && first != f {
-			s.fill(f, first.GetSha256(), 0, first.GetAllocatedBytes(), first.GetDataExtents())
-		}
-		if f.GetSha256() == "" && f.GetKind() == pb.FileKind_FILE_KIND_REGULAR {
-			e, err := s.one(ctx, f, s.place[f.GetIndex()], methods)
-			if err != nil {
+			f.Sha256, f.AllocatedBytes, f.DataExtents, f.Sparse = first.Sha256, first.AllocatedBytes, first.DataExtents, first.Sparse
+		} else if f.GetKind() == pb.FileKind_FILE_KIND_REGULAR {
+			if err := s.one(ctx, f, s.place[f.GetIndex()], methods); err != nil {
 				return err
-			}
-			if f.GetPayload() != "" {
-				after = append(after, e)
 			}
 		}
 		s.meter.file(f.GetLogicalBytes(), f.GetAllocatedBytes())
 	}
 	s.w.o.Reached("stage: effect")
-	if len(after) == 0 {
-		return nil
-	}
-	if err := s.together.flush(); err != nil {
-		return err
-	}
-	return s.job.Journal.Put(ctx, after...)
+	return cmp.Or(s.flusher.Flush(), s.linked.flush(ctx))
 }
 
-// staged takes over a payload file that an earlier process has finished; what it had only begun is removed.
-func (s *staging) staged(f *pb.ManifestFile, name string) (bool, error) {
-	st, there, err := found(s.root, name)
-	if err != nil || !there {
-		return false, err
+func (s *staging) one(ctx context.Context, f *pb.ManifestFile, place int, methods []pb.MaterializeMethod) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
 	}
-	e := s.known[name]
-	if e.State != daemon.Published || !same(e, st) || len(e.Detail) == 0 {
-		return false, s.root.Unlink(name)
-	}
-	var data uint64
-	var extents uint32
-	if _, err := fmt.Sscanf(string(e.Detail), "%d %d", &data, &extents); err != nil {
-		return false, s.root.Unlink(name)
-	}
-	s.fill(f, e.SHA256, e.Method, data, extents)
-	return true, nil
-}
-
-func (s *staging) fill(f *pb.ManifestFile, digest string, method pb.MaterializeMethod, data uint64, extents uint32) {
-	f.Sha256, f.StageMethod, f.AllocatedBytes, f.DataExtents = digest, method, data, extents
-	f.Sparse = data < f.GetLogicalBytes()
-}
-
-func (s *staging) one(ctx context.Context, f *pb.ManifestFile, place int, methods []pb.MaterializeMethod) (daemon.JournalEntry, error) {
 	disk := s.tree.Files.DiskPath(place)
-	o := copyfile.Options{Limit: s.w.o.Read, Progress: s.meter.within, SkipFlush: s.together.covers(), Check: func(st beneath.Stat) error {
+	o := copyfile.Options{Limit: s.w.o.Read, Progress: s.meter.within, SkipFlush: s.flusher != nil, Check: func(st beneath.Stat) error {
 		if s.tree.State != nil && st.MtimeNS != s.tree.State(place).MtimeNS && uint64(st.Size) == f.GetLogicalBytes() {
 			return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, f.GetPath()+" has changed since the preview", "path", f.GetPath())
 		}
@@ -352,21 +251,20 @@ func (s *staging) one(ctx context.Context, f *pb.ManifestFile, place int, method
 		r, err = copyfile.Place(ctx, s.content, disk, s.root, name, methods, o)
 	}
 	if err != nil {
-		return daemon.JournalEntry{}, err
+		return err
 	}
 	if r.Method == pb.MaterializeMethod_MATERIALIZE_METHOD_HARDLINK {
 		// The link changed nothing but the inode's time of change, which is part of the cache's key.
 		if err := s.linked.changed(ctx, r.Source, r.Target); err != nil {
-			return daemon.JournalEntry{}, err
+			return err
 		}
 	}
 	if o.SkipDigest && !r.Digested {
 		r.SHA256, _ = s.tree.Digest(place)
 	}
-	s.fill(f, hex.EncodeToString(r.SHA256[:]), r.Method, uint64(r.Data), r.Extents)
-	e := identify(daemon.JournalEntry{Step: pb.JobStep_JOB_STEP_STAGE, Index: int64(f.GetIndex()), RootID: s.rootID, Name: name, State: daemon.Published,
-		Method: r.Method, SHA256: f.GetSha256(), Detail: fmt.Appendf(nil, "%d %d", r.Data, r.Extents)}, r.Target)
-	return e, s.notMapped(f, place)
+	f.Sha256, f.StageMethod, f.AllocatedBytes, f.DataExtents = hex.EncodeToString(r.SHA256[:]), r.Method, uint64(r.Data), r.Extents
+	f.Sparse = f.AllocatedBytes < f.LogicalBytes
+	return s.notMapped(f, place)
 }
 
 // artifacts adds the torrent file, which may hold a private announce key and so is for its owner alone.
@@ -378,23 +276,22 @@ func (s *staging) artifacts(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	w, err := layout.WriteAtomic(s.root, layout.OnDisk(s.root, s.dir, layout.Metainfo), metainfo)
+	if err := s.root.WriteFile(layout.OnDisk(s.root, s.dir, layout.Metainfo), metainfo); err != nil {
+		return err
+	}
+	meta, err := torrent.Parse(metainfo)
 	if err != nil {
 		return err
 	}
-	_, info, err := layout.InfoDigests(metainfo)
-	if err != nil {
-		return err
-	}
-	s.manifest.Fingerprints.InfoSha256 = info
+	s.manifest.Fingerprints.InfoSha256 = hex.EncodeToString(meta.InfoSHA256[:])
 	s.manifest.Artifacts = append(s.manifest.Artifacts, &pb.ManifestArtifact{Kind: pb.ArtifactKind_ARTIFACT_KIND_METAINFO, Payload: layout.Metainfo,
-		Bytes: w.Bytes, Sha256: w.SHA256})
-	return s.fragments(ctx, metainfo)
+		Bytes: uint64(len(metainfo)), Sha256: fmt.Sprintf("%x", sha256.Sum256(metainfo))})
+	return s.fragments(ctx, meta)
 }
 
-func (s *staging) evidence() *pb.StepEvidence {
+func (s *staging) evidence(staged *layout.Dir) *pb.StepEvidence {
 	t := s.manifest.GetTotals()
-	e := &pb.StageEvidence{JobDir: path.Base(s.dir), ManifestSha256: s.written.SHA256, ManifestBytes: s.written.Bytes, PayloadFiles: t.GetPayloadFiles(),
+	e := &pb.StageEvidence{JobDir: path.Base(s.dir), ManifestSha256: staged.SHA256, ManifestBytes: staged.Bytes, PayloadFiles: t.GetPayloadFiles(),
 		PayloadLogicalBytes: t.GetPayloadLogicalBytes(), PayloadAllocatedBytes: t.GetPayloadAllocatedBytes(), Methods: map[string]uint32{},
 		ContentRevision: s.manifest.GetSource().GetContentRevision()}
 	for _, f := range s.manifest.Files {
@@ -403,20 +300,4 @@ func (s *staging) evidence() *pb.StepEvidence {
 		}
 	}
 	return &pb.StepEvidence{Evidence: &pb.StepEvidence_Stage{Stage: e}}
-}
-
-// makeJobDir makes a job directory, journaled before and after. One that an earlier call of this attempt made is used
-// again.
-func (w *Worker) makeJobDir(ctx context.Context, job *daemon.Job, step pb.JobStep, known entries, r *beneath.Root, rootID string, attempt uint32) error {
-	return w.makeTree(ctx, job, step, known, r, rootID, layout.JobDir(job.ID.String(), attempt), func() error {
-		return layout.CreateJobDir(r, job.ID.String(), attempt)
-	})
-}
-
-// giveUp removes the directory of an attempt that failed.
-func (w *Worker) giveUp(ctx context.Context, job *daemon.Job, rootID, dir string) error {
-	if rootID == "" {
-		return nil
-	}
-	return w.removeTrees(ctx, job, dir, pb.JobStep_JOB_STEP_STAGE)
 }

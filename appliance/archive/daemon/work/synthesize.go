@@ -58,7 +58,7 @@ func (m *build) toSynthesize(ctx context.Context, meta *torrent.Metainfo) ([]*ta
 		f := &meta.Files[i]
 		name := f.Path + suffix
 		if byName[name] == nil { // padding may share a name
-			byName[name] = &target{final: m.final(f.Path) + suffix, built: path.Join(m.work, name), file: &pb.ManifestFile{Index: uint32(i), Path: name,
+			byName[name] = &target{final: m.final(f.Path) + suffix, file: &pb.ManifestFile{Index: uint32(i), Path: name,
 				Kind: pb.FileKind_FILE_KIND_REGULAR, Action: pb.DeltaAction_DELTA_ACTION_SYNTHESIZE, Ownership: ownership,
 				Mtime: cmp.Or(like.GetMtime(), timestamppb.New(m.w.o.Clock.Now()))}}
 			list = append(list, byName[name])
@@ -114,18 +114,19 @@ func (m *build) synthesize(ctx context.Context, f *target) error {
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(m.copyPartial(ctx, f, to), m.pour(f, to), to.Close()); err != nil {
-		return err
+	err = cmp.Or(m.copyPartial(ctx, f, to), m.pour(f, to), unlessRefused(to.Chmod(m.w.fileMode(false))))
+	var st beneath.Stat
+	if err == nil {
+		st, err = m.w.dress(m.to, f.built, f.file.GetOwnership(), f.file.GetMtime())
 	}
-	st, err := m.dress(f, beneath.Stat{})
-	if err != nil {
+	if err := cmp.Or(err, to.Sync(), to.Close()); err != nil {
 		return err
 	}
 	return m.build(f, pb.MaterializeMethod_MATERIALIZE_METHOD_SYNTHESIZED, st)
 }
 
 func (m *build) openFragments() (*beneath.File, error) {
-	return m.from.Open(layout.OnDisk(m.from, m.jobDir, layout.Fragments))
+	return m.from.Root.Open(m.from.Path(layout.Fragments))
 }
 
 func (m *build) pour(f *target, to *beneath.File) error {
@@ -155,10 +156,7 @@ func (s *staging) empty(f *pb.ManifestFile) (r copyfile.Result, err error) {
 	if err != nil {
 		return r, err
 	}
-	if err = unlessRefused(file.SetMtime(f.GetMtime().AsTime())); err == nil {
-		r.Target, err = file.Stat()
-	}
-	return r, cmp.Or(err, file.Close())
+	return r, cmp.Or(unlessRefused(file.SetMtime(f.GetMtime().AsTime())), file.Sync(), file.Close())
 }
 
 // paddingToRelease lists the padding that a client has as files: it goes with the torrent. What has other names or another size

@@ -37,7 +37,6 @@ func (w *Worker) transfer(ctx context.Context, t *daemon.Task) (*pb.StepEvidence
 // transferShared copies from the shared outbox: by link or clone on one file system, otherwise by bytes, each file going
 // on where an earlier attempt ended.
 func (w *Worker) transferShared(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, error) {
-	params := t.Execute.GetTransfer()
 	from, err := w.o.Roots.Shared(archive.SharedMarker(t.Job.Route))
 	if err != nil {
 		return nil, err
@@ -50,11 +49,10 @@ func (w *Worker) transferShared(ctx context.Context, t *daemon.Task) (*pb.StepEv
 		return nil, failure(pb.ErrorCode_ERROR_CODE_PATH_CONFLICT, fmt.Sprintf("the shared outbox is the receive root %q itself: they must be two directories",
 			toID), "root_id", toID)
 	}
-	got, err := w.complete(ctx, t, from, params.GetJobDir(), params.GetManifestSha256())
-	if err != nil {
+	if err := w.awaitSeal(ctx, t, from); err != nil {
 		return nil, err
 	}
-	s := &share{reached: w.o.Reached, from: from, to: to, got: got, methods: map[pb.MaterializeMethod]int{}}
+	s := &share{reached: w.o.Reached, from: from, methods: map[pb.MaterializeMethod]int{}}
 	if !w.o.CopyShared {
 		s.whole = shareMethods[:2]
 	}
@@ -67,23 +65,24 @@ func sameDirectory(r *beneath.Root, device, inode uint64) bool {
 	return d == device && i == inode
 }
 
-// complete waits until the job directory is complete, and refuses one that no waiting mends (archive 9 rows 14, 15).
-func (w *Worker) complete(ctx context.Context, t *daemon.Task, r *beneath.Root, dir, digest string) (*layout.Received, error) {
-	id, attempt, ok := layout.ParseJobDir(dir)
-	if !ok || id != t.Job.ID.String() {
-		return nil, failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, fmt.Sprintf("%q is not a directory of this job", dir), "path", dir)
+// awaitSeal waits until this machine sees the two files that the source has written last (archive 9 row 15).
+func (w *Worker) awaitSeal(ctx context.Context, t *daemon.Task, r *beneath.Root) error {
+	dir, err := jobDir(t.Job, t.Execute.GetTransfer().GetJobDir())
+	if err != nil {
+		return err
 	}
 	for {
-		got, err := layout.Receive(ctx, r, id, attempt, expectation(t.Job, digest))
-		if !layout.IsNotReady(err) {
-			return got, err
+		_, marker, err1 := found(r, path.Join(dir, layout.MarkerFile))
+		_, manifest, err2 := found(r, path.Join(dir, layout.ManifestFile))
+		if err := cmp.Or(err1, err2); err != nil || marker && manifest {
+			return err
 		}
 		if err := r.Verify(); err != nil {
-			return nil, err
+			return err
 		}
 		w.o.Reached("transfer: waiting")
 		if !loop.Sleep(ctx, w.o.Clock, lookAgain) {
-			return nil, context.Cause(ctx)
+			return context.Cause(ctx)
 		}
 	}
 }
@@ -91,13 +90,12 @@ func (w *Worker) complete(ctx context.Context, t *daemon.Task, r *beneath.Root, 
 // share is the Carrier of one run of TRANSFER over a shared directory. It reads each byte of data once, and makes no digest: VERIFY
 // does, of what the disk gives back.
 type share struct {
-	reached  func(point string)
-	from, to *beneath.Root
-	got      *layout.Received // in from
-	limit    *copyfile.Bucket
-	buf      []byte
-	whole    []pb.MaterializeMethod // tried before the bytes are copied
-	methods  map[pb.MaterializeMethod]int
+	reached func(point string)
+	from    *beneath.Root
+	limit   *copyfile.Bucket
+	buf     []byte
+	whole   []pb.MaterializeMethod // tried before the bytes are copied
+	methods map[pb.MaterializeMethod]int
 }
 
 // shareMethods are those of a shared directory, the best first (archive 6.1). All but the last make a file in one piece.
@@ -124,11 +122,6 @@ func (s *share) Carry(ctx context.Context, d *Delivery) (string, error) {
 		if err := s.bring(ctx, dir, i, layout.OnDisk(s.from, at, f.Name)); err != nil {
 			return "", err
 		}
-	}
-	if err := s.got.CheckSizes(ctx, s.to); layout.IsNotReady(err) {
-		return "", failure(pb.ErrorCode_ERROR_CODE_MANIFEST_INVALID, "the received job directory is not complete: "+err.Error(), "path", d.JobDir)
-	} else if err != nil {
-		return "", err
 	}
 	return s.detail(len(dir.Files())), nil
 }
@@ -213,7 +206,7 @@ func (s *share) copy(ctx context.Context, w *arrival.Writer, f *beneath.File, be
 	return err
 }
 
-// detail says how the files came, and what else lies in the directory.
+// detail says how the files came.
 func (s *share) detail(files int) string {
 	text := "shared directory:"
 	for _, m := range shareMethods {
@@ -224,9 +217,6 @@ func (s *share) detail(files int) string {
 	}
 	if files > 0 {
 		text += fmt.Sprintf(" %d had come before", files)
-	}
-	if x := s.got.Extras; x.Count > 0 {
-		text += fmt.Sprintf("; %d other names ignored, such as %.80q", x.Count, x.First[0].Name)
 	}
 	return text
 }

@@ -39,7 +39,7 @@ func dirsAbove(list []daemon.JournalEntry) map[string]bool {
 func removeEmpty(r *beneath.Root, dirs map[string]bool) error {
 	for _, d := range slices.Backward(slices.Sorted(maps.Keys(dirs))) {
 		switch err := r.Rmdir(d); beneath.CodeOf(err) {
-		case 0, beneath.NotFound, beneath.PathConflict, beneath.Busy, beneath.PermissionDenied:
+		case 0, beneath.NotFound, beneath.PathConflict, beneath.PathUnsafe, beneath.Busy, beneath.PermissionDenied:
 		default:
 			return err
 		}

@@ -1,14 +1,15 @@
 package work
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"path"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/daemon"
-	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/layout"
 	"signalbox/appliance/archive/files/verify"
 )
@@ -36,26 +37,62 @@ func requestedSet(job *daemon.Job) (archive.IndexSet, error) {
 	return archive.ReadIndexSet("requested", job.Definition.GetRequested())
 }
 
-// received reads the job directory in the receive root, or takes what MATERIALIZE has left of it: its payload may have
-// been renamed to the content already.
-func (w *Worker) received(ctx context.Context, r *beneath.Root, job *daemon.Job, dir, digest string, consumed bool) (*layout.Received, error) {
-	id, attempt, ok := layout.ParseJobDir(dir)
-	if !ok || id != job.ID.String() {
-		return nil, failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, fmt.Sprintf("%q is not a directory of this job", dir), "path", dir)
+// jobDir is the path of the job directory that a command names.
+func jobDir(job *daemon.Job, name string) (string, error) {
+	if id, _, _ := layout.ParseJobDir(name); id != job.ID.String() {
+		return "", failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, fmt.Sprintf("%q is not a directory of this job", name), "path", name)
 	}
-	got, err := layout.Receive(ctx, r, id, attempt, expectation(job, digest))
-	if layout.IsNotReady(err) {
-		if consumed && got != nil {
-			return got, nil
-		}
-		return nil, failure(pb.ErrorCode_ERROR_CODE_MANIFEST_INVALID, "the received job directory is not complete: "+err.Error(), "path", dir)
+	return path.Join(layout.Jobs, name), nil
+}
+
+// received reads a job directory in the receive root. Its payload may have been renamed to the content already.
+func (w *Worker) received(ctx context.Context, job *daemon.Job, name, digest string) (*layout.Dir, error) {
+	r, err := w.receivedFrom(ctx, job)
+	if err != nil {
+		return nil, err
+	}
+	dir, err := jobDir(job, name)
+	if err != nil {
+		return nil, err
+	}
+	got, err := layout.Receive(r, dir, expectation(job, digest))
+	if isNotFound(err) {
+		return nil, incomplete(dir, err.Error())
 	}
 	return got, err
 }
 
+func incomplete(name, why string) error {
+	return failure(pb.ErrorCode_ERROR_CODE_MANIFEST_INVALID, "the received job directory is not complete: "+why, "path", name)
+}
+
+// transferred returns the job directory that TRANSFER brought. If the database was lost (archive 9 row 13), it is the one whose
+// manifest has the digest that control names: that manifest names the job, its definition and every file.
+func (w *Worker) transferred(ctx context.Context, job *daemon.Job, digest string) (*layout.Dir, error) {
+	brought, err := job.Evidence(ctx, pb.JobStep_JOB_STEP_TRANSFER)
+	if err != nil {
+		return nil, err
+	}
+	if brought != nil {
+		return w.received(ctx, job, brought.GetTransfer().GetJobDir(), digest)
+	}
+	r, err := w.receivedFrom(ctx, job)
+	if err != nil {
+		return nil, err
+	}
+	dirs, err := layout.JobDirs(r, job.ID.String())
+	for _, dir := range dirs {
+		if got, err := w.received(ctx, job, path.Base(dir), digest); digest != "" && codeOf(err) != pb.ErrorCode_ERROR_CODE_MANIFEST_INVALID {
+			return got, err
+		}
+	}
+	return nil, cmp.Or(err, held(pb.ErrorCode_ERROR_CODE_STATE_LOST, "this daemon has no record of the transfer that it is to verify, and no "+
+		"job directory with the manifest that the server names"))
+}
+
 // expectation is what a manifest of the job must say.
 func expectation(job *daemon.Job, digest string) layout.Expect {
-	return layout.Expect{Definition: job.Definition, ClientID: job.Definition.GetTargetClientId(), RouteKind: job.Route.GetKind(), ManifestSHA256: digest}
+	return layout.Expect{Definition: job.Definition, RouteKind: job.Route.GetKind(), ManifestSHA256: digest}
 }
 
 // targetResource is the backend's ID of the job's content at the target.

@@ -10,7 +10,6 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/daemon"
-	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/layout"
 	"signalbox/appliance/archive/wire/valid"
 )
@@ -18,19 +17,18 @@ import (
 // The undo of a refresh is a refresh whose new files come from a trash. It retires what is in the way as any refresh does, so it
 // deletes nothing and can roll back until COMMIT.
 
-// reinstatedStep is the step under which an undo journals the files that it takes from a trash, and the directories that it makes.
+// reinstatedStep is the step under which an undo journals the files that it takes from a trash.
 const reinstatedStep = pb.JobStep_JOB_STEP_PURGE
 
 func undoes(job *daemon.Job) bool { return len(refreshOf(job).GetUndoes()) > 0 }
 
 // undoRefreshes is MATERIALIZE of an undo.
 func (w *Worker) undoRefreshes(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, error) {
-	err := w.startOver(ctx, t.Job)
+	m, err := w.newBuild(t)
 	if err != nil {
 		return nil, err
 	}
-	m := &build{w: w, t: t, job: t.Job, refresh: refresh{names: map[string]bool{}, inodes: map[uint64]uint32{}}}
-	if m.to, m.toID, err = w.contentRoot(t.Job); err != nil {
+	if err := w.rollback(ctx, t.Job); err != nil {
 		return nil, err
 	}
 	s, err := m.readEarlierState(ctx)
@@ -95,15 +93,10 @@ func (m *build) retireDisplaced(ctx context.Context, s *earlierState) error {
 // reinstate moves the old versions to their places. They are journaled only now that the places are free, so that a rollback
 // cannot take a newer version for one of them.
 func (m *build) reinstate(ctx context.Context, s *earlierState) error {
-	var list []daemon.JournalEntry
-	for _, dir := range slices.Sorted(maps.Keys(s.dirs)) {
-		if _, there, err := found(m.to, dir); err != nil {
-			return err
-		} else if !there {
-			list = append(list, daemon.JournalEntry{Index: thing, Name: dir})
-		}
+	if err := m.makeDirs(ctx, slices.Collect(maps.Keys(s.dirs))); err != nil {
+		return err
 	}
-	list = append(list, s.files.sorted()...)
+	list := s.files.sorted()
 	for i := range list {
 		list[i].Step, list[i].RootID, list[i].State = reinstatedStep, m.toID, daemon.Intent
 	}
@@ -111,15 +104,10 @@ func (m *build) reinstate(ctx context.Context, s *earlierState) error {
 		return err
 	}
 	for _, e := range list {
-		err := ctx.Err()
-		switch {
-		case err != nil:
-		case e.Index == thing:
-			err = m.to.Mkdir(e.Name, m.w.dirMode()|usable)
-		default:
-			err = m.w.move(ctx, m.job, m.to, e.TempName, e.Name)
+		if err := ctx.Err(); err != nil {
+			return err
 		}
-		if err != nil {
+		if err := m.w.move(ctx, m.job, m.to, e.TempName, e.Name); err != nil {
 			return err
 		}
 	}
@@ -128,20 +116,7 @@ func (m *build) reinstate(ctx context.Context, s *earlierState) error {
 	}
 	dirs := s.formers.sorted() // retire has journaled their present attributes
 	slices.Reverse(dirs)
-	if err := m.w.visit(dirs, revertOne); err != nil {
-		return err
-	}
-	return syncMoved(m.to, list)
-}
-
-// syncMoved flushes the directories on both sides of the entries.
-func syncMoved(r *beneath.Root, list []daemon.JournalEntry) error {
-	return syncDirs(r, func(each func(string)) {
-		for _, e := range list {
-			each(path.Dir(e.Name))
-			each(path.Dir(e.TempName))
-		}
-	})
+	return m.w.visit(dirs, revertOne)
 }
 
 // returnToTrash rolls reinstate back.
@@ -149,7 +124,7 @@ func (w *Worker) returnToTrash(ctx context.Context, job *daemon.Job) error {
 	if !undoes(job) {
 		return nil
 	}
-	r, _, err := w.contentRoot(job)
+	r, id, err := w.contentRoot(job)
 	if err != nil {
 		return err
 	}
@@ -158,30 +133,21 @@ func (w *Worker) returnToTrash(ctx context.Context, job *daemon.Job) error {
 		return err
 	}
 	list := slices.DeleteFunc(all.sorted(), func(e daemon.JournalEntry) bool { return !inForce(e) })
-	made := map[string]bool{}
+	if err := w.unlock(ctx, job, r, id, slices.Collect(maps.Keys(dirsAbove(list)))); err != nil {
+		return err
+	}
 	for i, e := range list {
 		if err := dropTemp(r, moveTemp(job, e.Name)); err != nil {
 			return err
 		}
 		st, there, err := reached(r, e.Name)
-		switch {
-		case !there:
-		case e.Index == thing:
-			made[e.Name] = true
-			err = unlockDir(r, e, former{}, st)
-		case uint64(st.Size) == e.Size && st.MtimeNS == e.MtimeNs: // a file that somebody has edited since stays
+		if there && uint64(st.Size) == e.Size && st.MtimeNS == e.MtimeNs { // a file that somebody has edited since stays
 			err = w.move(ctx, job, r, e.Name, e.TempName)
 		}
 		if err != nil {
 			return err
 		}
 		list[i].State = daemon.RolledBack
-	}
-	if err := removeEmpty(r, made); err != nil {
-		return err
-	}
-	if err := syncMoved(r, list); err != nil {
-		return err
 	}
 	return putAll(ctx, job, list)
 }

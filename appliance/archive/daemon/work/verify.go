@@ -2,10 +2,8 @@ package work
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
-	"path"
 	"strings"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -17,7 +15,6 @@ import (
 	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
-	"signalbox/appliance/archive/files/layout"
 	"signalbox/appliance/archive/files/torrent"
 	"signalbox/appliance/archive/files/verify"
 	"signalbox/appliance/archive/wire/valid"
@@ -47,22 +44,15 @@ func (w *Worker) verify(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, 
 
 // verifyReceived proves what MATERIALIZE has published, by the torrent's own hashes and the manifest's digests.
 func (w *Worker) verifyReceived(ctx context.Context, t *daemon.Task) (*pb.VerifyEvidence, error) {
-	receive, _, err := w.receiveRoot(t.Job)
-	if err != nil {
-		return nil, err
-	}
 	to, _, err := w.contentRoot(t.Job)
 	if err != nil {
 		return nil, err
 	}
-	dir, got, err := w.transferred(ctx, receive, t.Job, t.Execute.GetVerify().GetManifestSha256())
+	got, err := w.transferred(ctx, t.Job, t.Execute.GetVerify().GetManifestSha256())
 	if err != nil {
 		return nil, err
 	}
-	metainfo, meta, err := readMetainfo(receive, dir, got.Manifest)
-	if err != nil {
-		return nil, err
-	}
+	meta := got.Torrent
 	if err := w.restartAdd(ctx, t.Job); err != nil {
 		return nil, err
 	}
@@ -88,11 +78,11 @@ func (w *Worker) verifyReceived(ctx context.Context, t *daemon.Task) (*pb.Verify
 			return nil, err
 		}
 	}
-	if err := w.proveShape(ctx, t.Job, to, got.Manifest, final); err != nil {
-		return nil, explained(err, got.Manifest)
+	if err := proveShape(ctx, t.Job, to, got.Manifest, final); err != nil {
+		return nil, err
 	}
 	w.o.Reached("verify: read")
-	add := addition(t.Job, got.Manifest, metainfo)
+	add := addition(t.Job, got.Manifest, got.Metainfo)
 	add.Proven = result
 	resource, err := w.register(ctx, t.Job, add, meta)
 	if err == nil {
@@ -106,7 +96,7 @@ func (w *Worker) verifyReceived(ctx context.Context, t *daemon.Task) (*pb.Verify
 		return nil, err
 	}
 	e := evidenceOf(result, files.disk)
-	e.ManifestSha256 = got.ManifestSHA256
+	e.ManifestSha256 = got.SHA256
 	if meta == nil {
 		if err := listed(tree, got.Manifest); err != nil {
 			return nil, err
@@ -258,7 +248,7 @@ func (w *Worker) verifyTree(ctx context.Context, t *daemon.Task, resource string
 	switch {
 	case t.Execute.GetVerify().GetReleased(): // the server compares the released files with the digests that were just proven
 	case content.Torrent == nil:
-		err = sameTree(t.Job, root, tree, result)
+		err = sameTree(t.Job, tree, result)
 	case explodes(t.Job) || t.Job.Definition.GetOperation() == pb.JobOperation_JOB_OPERATION_EVICT:
 		err = w.proveEdges(ctx, t.Job, content.Torrent, files, pb.ErrorCode_ERROR_CODE_PARTFILE_MISMATCH, result)
 	}
@@ -271,7 +261,7 @@ func (w *Worker) verifyTree(ctx context.Context, t *daemon.Task, resource string
 		return nil, err
 	}
 	if again.Header.GetContentRevision() != tree.Header.GetContentRevision() && !t.Execute.GetVerify().GetReleased() {
-		return nil, failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "the content changed while it was read"+between(tree, again), "expected",
+		return nil, failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "the content changed while it was read"+touched(again), "expected",
 			tree.Header.GetContentRevision(), "found", again.Header.GetContentRevision())
 	}
 	if t.Job.Definition.GetOperation() == pb.JobOperation_JOB_OPERATION_EVICT && again.Header.GetDeletedAtLimit() {
@@ -284,9 +274,6 @@ func (w *Worker) verifyTree(ctx context.Context, t *daemon.Task, resource string
 	if t.Job.Definition.GetOperation() == pb.JobOperation_JOB_OPERATION_EVICT {
 		if err := w.markKept(ctx, t.Job, again); err != nil {
 			return nil, err
-		}
-		if content.Torrent == nil {
-			noteProven(t.Job, root, tree, result)
 		}
 	}
 	if err := w.verified(ctx, again, content, result); err != nil {
@@ -325,7 +312,7 @@ func (w *Worker) heldContent(ctx context.Context, job *daemon.Job, resource stri
 
 // sameTree compares what was read with the identity that the job has for the content: all that proves content without a
 // torrent.
-func sameTree(job *daemon.Job, root *beneath.Root, tree *backend.Tree, r *verify.Result) error {
+func sameTree(job *daemon.Job, tree *backend.Tree, r *verify.Result) error {
 	identity := job.Definition.GetSource().GetIdentity()
 	if job.Definition.GetOperation() == pb.JobOperation_JOB_OPERATION_EVICT {
 		identity = job.Definition.GetEviction().GetTargetCommit().GetResource().GetIdentity()
@@ -348,8 +335,8 @@ func sameTree(job *daemon.Job, root *beneath.Root, tree *backend.Tree, r *verify
 		return err
 	}
 	if got != want || tree.Files.Len() == 0 {
-		name, clause := sinceProven(job, root, tree, r)
-		return failure(pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE, "the content as read is not the content of the job"+clause, "path", name, "expected", want, "found", got)
+		return failure(pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE, "the content as read is not the content of the job"+touched(tree), "path",
+			tree.Header.GetTouchedLast(), "expected", want, "found", got)
 	}
 	return nil
 }
@@ -368,27 +355,6 @@ func (w *Worker) read(ctx context.Context, t *daemon.Task, c verify.Content, ope
 func evidenceOf(r *verify.Result, from *beneath.ReadBack) *pb.VerifyEvidence {
 	return &pb.VerifyEvidence{FilesChecked: uint32(r.FilesChecked), BytesRead: uint64(r.BytesRead), PiecesChecked: uint32(r.PiecesChecked),
 		PiecesGood: uint32(r.PiecesGood), PiecesUnselectedSkipped: uint32(r.PiecesSkipped), CacheWarning: from.Warning()}
-}
-
-// readMetainfo reads the torrent file of a job directory, if there is one.
-func readMetainfo(r *beneath.Root, dir string, m *pb.TransferManifest) ([]byte, *torrent.Metainfo, error) {
-	for _, a := range m.GetArtifacts() {
-		if a.GetKind() != pb.ArtifactKind_ARTIFACT_KIND_METAINFO {
-			continue
-		}
-		name := layout.OnDisk(r, path.Join(layout.Jobs, dir), a.GetPayload())
-		data, err := r.ReadFile(name, torrent.MaxMetainfoBytes)
-		if err != nil {
-			return nil, nil, err
-		}
-		if sum := fmt.Sprintf("%x", sha256.Sum256(data)); sum != a.GetSha256() {
-			return nil, nil, failure(pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE, fmt.Sprintf("the received torrent file %s has SHA-256 %s, the manifest "+
-				"says %s", name, sum, a.GetSha256()), "path", name)
-		}
-		meta, err := torrent.Parse(data)
-		return data, meta, err
-	}
-	return nil, nil, nil
 }
 
 // manifestContent is what VERIFY reads, and where each file stands.

@@ -1,9 +1,10 @@
 // Package work does the steps of archive jobs: it stages, transfers, materializes, verifies, commits, releases, purges and
 // restores content, beneath the daemon's roots and through its backend (archive 3.2, 7).
 //
-// Every effect on the disk is journaled before and after (archive 7.6). A step that is called again goes on from the journal: a
-// name that stands where an entry says, as the inode that it says, is ours; a name without an entry is somebody else's,
-// and is never changed or removed. Only a repair overwrites a file, after it has saved its bytes.
+// Every effect on the disk is journaled before and after (archive 7.6). A step that is called again goes by the journal: STAGE and
+// MATERIALIZE take back what they began, and the others go on. A name that stands where an entry says, as the inode that it says,
+// is ours; a name without an entry is somebody else's, and is never changed or removed. Only a repair overwrites a file, after it has
+// saved its bytes.
 package work
 
 import (
@@ -136,16 +137,10 @@ func (w *Worker) root(id, what string) (*beneath.Root, error) {
 	return r, err
 }
 
-// receiveRoot and outboxRoot are the job's ends of its route.
+// receiveRoot is the target's end of the job's route.
 func (w *Worker) receiveRoot(job *daemon.Job) (*beneath.Root, string, error) {
 	id := job.Route.GetTarget().GetRootId()
 	r, err := w.root(id, "receive root of the route")
-	return r, id, err
-}
-
-func (w *Worker) outboxRoot(job *daemon.Job) (*beneath.Root, string, error) {
-	id := job.Route.GetSource().GetRootId()
-	r, err := w.root(id, "outbox root of the route")
 	return r, id, err
 }
 

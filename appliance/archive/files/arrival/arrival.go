@@ -18,12 +18,7 @@ import (
 )
 
 // File is one file that the manifest lists.
-type File struct {
-	Name   string // relative to the job directory
-	Bytes  int64
-	Data   int64 // without holes
-	SHA256 string
-}
+type File = layout.File
 
 // Options describe a job directory that exists and is the job's own.
 type Options struct {

@@ -57,8 +57,11 @@ func (r *Root) FlusherFor(dir string, files int) *Flusher {
 }
 
 // Flush is Sync of every file and SyncDir of every directory. SyncChanges then passes over what lies below the flusher's directory,
-// unless that is the root, in which other file systems may be mounted.
+// unless that is the root, in which other file systems may be mounted. Without a flusher it does nothing.
 func (f *Flusher) Flush() error {
+	if f == nil {
+		return nil
+	}
 	if err := f.root.before(OpSync, ""); err != nil {
 		return f.root.fail(OpSync, "", err)
 	}

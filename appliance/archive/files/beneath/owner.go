@@ -1,14 +1,14 @@
 package beneath
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
+	"path"
 	"strings"
-
-	"golang.org/x/sys/unix"
 )
 
 // ControlDir is the directory of this product's own files in every root (archive 7.1).
@@ -173,39 +173,48 @@ func (r *Root) overwriteOwner(o Owner, mark string) error {
 	return errors.Join(err, f.Close())
 }
 
-// writeOwner writes the file whole: the temporary one is flushed before it gets the name.
 func (r *Root) writeOwner(o Owner, mark string, replace bool) error {
 	if _, err := r.MkdirAll(ControlDir, ownDirPerm); err != nil {
 		return err
 	}
-	temp := OwnerFile + ".tmp-" + random()
+	rename := r.Replace
+	if !replace {
+		rename = func(temp, name string) error {
+			err := r.RenameNoReplace(temp, r, name)
+			if IsUnsupported(err) {
+				return fmt.Errorf("%w (%w)", ErrNoSafeRename, err)
+			}
+			return err
+		}
+	}
+	if err := r.writeFile(OwnerFile, o.text(mark), rename); err != nil {
+		return err
+	}
+	_, err := r.SyncDir("")
+	return err
+}
+
+// WriteFile writes a private file of this product. Also after a power cut, the name has what it had before, or all of content.
+func (r *Root) WriteFile(name string, content []byte) error {
+	return r.writeFile(name, content, r.Replace)
+}
+
+func (r *Root) writeFile(name string, content []byte, rename func(temp, name string) error) error {
+	temp := name + ".tmp-" + random()
 	f, err := r.Create(temp, ownPerm)
 	if err != nil {
 		return err
 	}
-	_, err = f.WriteAt(o.text(mark), 0)
-	if err == nil {
+	if _, err = f.WriteAt(content, 0); err == nil {
 		err = f.Sync()
 	}
-	if closed := f.Close(); err == nil {
-		err = closed
-	}
-	switch {
-	case err != nil:
-	case replace:
-		err = r.pair(OpRename, temp, r, OwnerFile, unix.Renameat)
-	default:
-		if err = r.RenameNoReplace(temp, r, OwnerFile); IsUnsupported(err) {
-			err = fmt.Errorf("%w (%w)", ErrNoSafeRename, err)
-		}
+	if err = cmp.Or(err, f.Close()); err == nil {
+		err = rename(temp, name)
 	}
 	if err != nil {
 		return errors.Join(err, ignoreNotFound(r.Unlink(temp)))
 	}
-	if _, err := r.SyncDir(ControlDir); err != nil {
-		return err
-	}
-	_, err = r.SyncDir("")
+	_, err = r.SyncDir(path.Dir(name))
 	return err
 }
 

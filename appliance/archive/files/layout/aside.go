@@ -1,11 +1,9 @@
 package layout
 
 import (
-	"errors"
 	"fmt"
 	"path"
 
-	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/wire/valid"
 )
@@ -43,14 +41,9 @@ func PutAside(root *beneath.Root, name string) (string, error) {
 				to = fmt.Sprintf("%s.%d", to, n)
 			}
 			err := root.RenameDir(name, to)
-			if beneath.CodeOf(err) == pb.ErrorCode_ERROR_CODE_PATH_CONFLICT {
-				continue
+			if beneath.CodeOf(err) != beneath.PathConflict {
+				return to, err
 			}
-			if err != nil {
-				return "", err
-			}
-			_, err = syncDirs(root, p.below, aside, beneath.ControlDir, p.dir)
-			return to, err
 		}
 		return "", failure(beneath.PathConflict, name, "%d directories of this name were put aside already", maxAside)
 	}
@@ -109,8 +102,7 @@ func list(root *beneath.Root, dir string, each func(name string) error) error {
 		}
 		return each(e.Name)
 	})
-	var own *beneath.Error
-	if errors.As(err, &own) && own.Code == beneath.NotFound {
+	if beneath.IsNotFound(err) {
 		return nil
 	}
 	return err

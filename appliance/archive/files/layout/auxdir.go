@@ -1,6 +1,7 @@
 package layout
 
 import (
+	"path"
 	"strings"
 
 	"signalbox/appliance/archive/files/beneath"
@@ -13,10 +14,10 @@ const AuxOnWindows = "auxiliary"
 // MakeAux makes the directory of the artifacts in a job directory, unless it is there, and returns its name.
 func MakeAux(root *beneath.Root, dir string) (string, error) {
 	name := auxIn(root, dir)
-	_, err := root.MkdirAll(join(dir, name), dirMode)
+	_, err := root.MkdirAll(path.Join(dir, name), dirMode)
 	if name == Aux && refusesName(err) {
 		name = AuxOnWindows
-		_, err = root.MkdirAll(join(dir, name), dirMode)
+		_, err = root.MkdirAll(path.Join(dir, name), dirMode)
 	}
 	return name, err
 }
@@ -29,7 +30,7 @@ func refusesName(err error) bool {
 
 // auxIn is the name that Aux has in a job directory.
 func auxIn(root *beneath.Root, dir string) string {
-	if st, err := root.Lstat(join(dir, AuxOnWindows)); err == nil && st.Mode.IsDir() {
+	if st, err := root.Lstat(path.Join(dir, AuxOnWindows)); err == nil && st.Mode.IsDir() {
 		return AuxOnWindows
 	}
 	return Aux
@@ -40,5 +41,5 @@ func OnDisk(root *beneath.Root, dir, name string) string {
 	if base, ok := strings.CutPrefix(name, Aux+"/"); ok {
 		name = auxIn(root, dir) + "/" + base
 	}
-	return join(dir, name)
+	return path.Join(dir, name)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
+	"path"
 	"path/filepath"
 
 	pb "signalbox/appliance/archive/archivepb"
@@ -17,12 +18,12 @@ type Report struct {
 	JobID          string
 	Attempt        uint32
 	ManifestSHA256 string
-	Manifest       *pb.TransferManifest // nil when it could not be accepted
-	Files          int                  // payload and artifact files whose content was read and is right
-	Bytes          uint64               // read from them
-	Problems       []Problem            // in the order they were found; at most 1000
-	More           int                  // problems beyond those
-	Extras         Extras
+	Files          int       // payload and artifact files whose content was read and is right
+	Bytes          uint64    // read from them
+	Problems       []Problem // in the order they were found; at most 1000
+	More           int       // problems beyond those
+	ExtraNames     int       // that the manifest does not list
+	Extras         []string  // the first of them
 }
 
 // OK reports a directory without a problem. Extra names are none.
@@ -35,7 +36,7 @@ type Problem struct {
 	Message string
 }
 
-const maxProblems = 1000
+const maxProblems, maxExtras = 1000, 100
 
 func (r *Report) add(err error) {
 	if len(r.Problems) == maxProblems {
@@ -45,7 +46,6 @@ func (r *Report) add(err error) {
 	p := Problem{Code: beneath.CodeOf(err), Message: err.Error()}
 	var own *beneath.Error
 	var rule *pathrule.Error
-	var wait *NotReady
 	switch {
 	case errors.As(err, &own):
 		p.Path = own.Path
@@ -54,8 +54,6 @@ func (r *Report) add(err error) {
 		}
 	case errors.As(err, &rule):
 		p.Code, p.Path = rule.Code, ManifestFile
-	case errors.As(err, &wait):
-		p.Code, p.Message = beneath.NotFound, wait.Reason
 	}
 	r.Problems = append(r.Problems, p)
 }
@@ -74,106 +72,75 @@ func Verify(ctx context.Context, dir string, progress func(done, total uint64)) 
 		return nil, err
 	}
 	defer root.Close()
-	return verify(ctx, root, filepath.Base(abs), progress)
-}
-
-func verify(ctx context.Context, root *beneath.Root, name string, progress func(done, total uint64)) (*Report, error) {
 	r := &Report{}
-	var exp Expect
 	var named bool
-	if exp.JobID, exp.Attempt, named = ParseJobDir(name); !named {
-		r.add(invalid("", "the directory's name %q is not a job ID and an attempt", name))
+	if r.JobID, r.Attempt, named = ParseJobDir(filepath.Base(abs)); !named {
+		r.add(invalid("", "the directory's name %q is not a job ID and an attempt", filepath.Base(abs)))
 	}
-	r.JobID, r.Attempt = exp.JobID, exp.Attempt
-	marker, manifest, err := readPair(root, "")
+	d, err := open(root, "", Expect{JobID: r.JobID, Attempt: r.Attempt})
 	if err != nil {
 		r.add(err)
-		return r, ctx.Err()
+		return r, nil
 	}
-	got := &Received{Marker: &pb.ReadyMarker{}, Manifest: &pb.TransferManifest{}}
-	if err := decode(MarkerFile, marker, got.Marker); err != nil {
-		r.add(err)
-		return r, ctx.Err()
-	}
-	if r.ManifestSHA256, err = checkMarker("", got.Marker, manifest, exp); err == nil {
-		err = decode(ManifestFile, manifest, got.Manifest)
-	}
-	if err == nil {
-		err = ValidateManifest(got.Manifest, exp)
-	}
-	if err == nil {
-		err = checkTotals("", got)
-	}
-	if err != nil {
-		r.add(err)
-		return r, ctx.Err()
-	}
-	r.Manifest, r.JobID, r.Attempt = got.Manifest, got.Manifest.JobId, got.Manifest.Attempt
-	err = checkSizes(ctx, root, "", got)
-	r.Extras = got.Extras
-	if ctx.Err() != nil {
-		return r, context.Cause(ctx)
-	}
-	if err != nil && !IsNotReady(err) { // what is missing is found, and named, below
-		r.add(err)
-	}
-	if err := r.content(ctx, root, progress); err != nil {
+	r.JobID, r.Attempt, r.ManifestSHA256 = d.Manifest.JobId, d.Manifest.Attempt, d.SHA256
+	if err := r.content(ctx, d, progress); err != nil {
 		return r, err
 	}
-	if r.OK() {
-		if err := checkTorrent(root, "", r.Manifest); err != nil {
-			r.add(err)
-		}
+	if err := d.ReadTorrent(); err != nil && r.OK() {
+		r.add(err)
 	}
-	return r, nil
+	return r, r.extras(d)
 }
 
 // content reads payload and artifacts.
-func (r *Report) content(ctx context.Context, root *beneath.Root, progress func(done, total uint64)) error {
-	total := uint64(0)
-	for _, size := range listed(r.Manifest) {
-		total += size
+func (r *Report) content(ctx context.Context, d *Dir, progress func(done, total uint64)) error {
+	var done, total int64
+	files := d.Files()
+	for _, f := range files {
+		total += f.Bytes
 	}
-	done := uint64(0)
-	one := func(name string, size uint64, digest string) {
-		o := copyfile.Options{Progress: func(logical, _ int64) {
+	for _, f := range files {
+		found, err := copyfile.Digest(ctx, d.Root, d.Path(f.Name), copyfile.Options{Progress: func(logical, _ int64) {
 			if progress != nil {
-				progress(done+uint64(logical), total)
+				progress(uint64(done+min(logical, f.Bytes)), uint64(total))
 			}
-		}}
-		o.Check = func(st beneath.Stat) error {
-			if uint64(st.Size) != size {
-				return failure(integrity, name, "has %d bytes, the manifest says %d", st.Size, size)
+		}})
+		switch done += f.Bytes; {
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case err != nil:
+			r.add(err)
+		case found.Source.Size != f.Bytes:
+			r.add(failure(integrity, f.Name, "has %d bytes, the manifest says %d", found.Source.Size, f.Bytes))
+		case hex.EncodeToString(found.SHA256[:]) != f.SHA256:
+			r.add(failure(integrity, f.Name, "has SHA-256 %x, the manifest says %s", found.SHA256, f.SHA256))
+		default:
+			r.Files++
+			r.Bytes += uint64(f.Bytes)
+		}
+	}
+	return nil
+}
+
+// extras finds the names that the manifest does not list.
+func (r *Report) extras(d *Dir) error {
+	aux := auxIn(d.Root, "")
+	listed := map[string]bool{ManifestFile: true, MarkerFile: true, Payload: true, aux: true}
+	for _, f := range d.Files() {
+		listed[d.Path(f.Name)] = true
+	}
+	for _, dir := range []string{"", Payload, aux} {
+		err := d.Root.ReadDir(dir, func(e beneath.Entry) error {
+			if name := path.Join(dir, e.Name); !listed[name] {
+				if r.ExtraNames++; r.ExtraNames <= maxExtras {
+					r.Extras = append(r.Extras, name)
+				}
 			}
 			return nil
+		})
+		if err != nil && !beneath.IsNotFound(err) && r.OK() {
+			return err
 		}
-		found, err := copyfile.Digest(ctx, root, OnDisk(root, "", name), o)
-		if err == nil && hex.EncodeToString(found.SHA256[:]) != digest {
-			err = failure(integrity, name, "has SHA-256 %x, the manifest says %s", found.SHA256, digest)
-		}
-		if ctx.Err() != nil {
-			return
-		}
-		done += size
-		if err != nil {
-			r.add(err)
-			return
-		}
-		r.Files++
-		r.Bytes += size
-	}
-	for _, f := range r.Manifest.Files {
-		if f.Payload != "" && ctx.Err() == nil {
-			one(f.Payload, f.LogicalBytes, f.Sha256)
-		}
-	}
-	for _, a := range r.Manifest.Artifacts {
-		if ctx.Err() == nil {
-			one(a.Payload, a.Bytes, a.Sha256)
-		}
-	}
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
 	}
 	return nil
 }

@@ -25,7 +25,7 @@ func TestVerifyAWholeDirectory(t *testing.T) {
 	})
 	must(t, err)
 	want := uint64(len("first file") + len("last") + len(metainfo))
-	if !r.OK() || r.Files != 3 || r.Bytes != want || done != want || total != want || r.JobID != jobID || r.Attempt != 3 || r.Extras.Count != 1 {
+	if !r.OK() || r.Files != 3 || r.Bytes != want || done != want || total != want || r.JobID != jobID || r.Attempt != 3 || r.ExtraNames != 1 {
 		t.Errorf("%+v, progress %d of %d", r, done, total)
 	}
 }
@@ -42,7 +42,7 @@ func TestVerifyNamesWhatIsWrong(t *testing.T) {
 		"payload missing":  {func(t *testing.T, job string) { must(t, os.Remove(filepath.Join(job, "payload/00000005"))) }, beneath.NotFound, "payload/00000005"},
 		"torrent altered":  {func(t *testing.T, job string) { rewrite(t, filepath.Join(job, "aux/metainfo"), flip) }, integrity, "aux/metainfo"},
 		"manifest altered": {func(t *testing.T, job string) { rewrite(t, filepath.Join(job, "manifest.json"), flip) }, manifestInvalid, "manifest.json"},
-		"no marker":        {func(t *testing.T, job string) { must(t, os.Remove(filepath.Join(job, "ready.json"))) }, beneath.NotFound, ""},
+		"no marker":        {func(t *testing.T, job string) { must(t, os.Remove(filepath.Join(job, "ready.json"))) }, beneath.NotFound, "ready.json"},
 		"empty marker":     {func(t *testing.T, job string) { must(t, os.WriteFile(filepath.Join(job, "ready.json"), nil, 0o600)) }, manifestInvalid, "ready.json"},
 		"payload is a link": {func(t *testing.T, job string) {
 			must(t, os.Rename(filepath.Join(job, "payload/00000005"), filepath.Join(job, "x")))
@@ -62,7 +62,7 @@ func TestVerifyNamesWhatIsWrong(t *testing.T) {
 				t.Errorf("%s: %+v", name, p)
 			}
 		}
-		if r.Manifest != nil && r.Files != 2 {
+		if r.ManifestSHA256 != "" && r.Files != 2 {
 			t.Errorf("%s: the other files were not read: %+v", name, r)
 		}
 	}
@@ -79,7 +79,7 @@ func TestVerifyOfAnotherName(t *testing.T) {
 	}
 	moved2 := filepath.Join(filepath.Dir(job), otherJob+"-3")
 	must(t, os.Rename(moved, moved2))
-	if r, err = layout.Verify(t.Context(), moved2, nil); err != nil || r.OK() || r.Manifest != nil {
+	if r, err = layout.Verify(t.Context(), moved2, nil); err != nil || r.OK() || r.Files != 0 {
 		t.Errorf("%+v, %v", r, err)
 	}
 	if _, err := layout.Verify(t.Context(), filepath.Join(job, "nowhere"), nil); beneath.CodeOf(err) != beneath.NotFound {

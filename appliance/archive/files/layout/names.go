@@ -1,9 +1,8 @@
 package layout
 
 import (
-	"errors"
 	"fmt"
-	"regexp"
+	"path"
 	"strconv"
 	"strings"
 
@@ -19,18 +18,13 @@ const (
 	ManifestFile = "manifest.json"
 	MarkerFile   = "ready.json"
 	Metainfo     = Aux + "/metainfo"
-	Partfile     = Aux + "/partfile"
 	Fragments    = Aux + "/fragments"
-	Hints        = Aux + "/hints"
 	work         = beneath.ControlDir + "/work"
 	trash        = beneath.ControlDir + "/trash"
 )
 
-// Modes of what is made here.
-const (
-	dirMode  = 0o700
-	fileMode = 0o600
-)
+// dirMode keeps other users out of what is made here.
+const dirMode = 0o700
 
 // JobDir returns the path of a job directory in an outbox or receive root. attempt is the step_attempt of STAGE.
 func JobDir(jobID string, attempt uint32) string {
@@ -65,26 +59,27 @@ func ParseJobDir(name string) (jobID string, attempt uint32, ok bool) {
 	return jobID, uint32(n), true
 }
 
-// temporary matches names that this product, rsync and Syncthing give to files in the making and to their own things.
-var temporary = regexp.MustCompile(`^(?:.*\.tmp-[0-9a-f]{16}` + // ours
-	`|\..+\.[A-Za-z0-9]{6}|\.~tmp~|\.rsync-(?:partial|tmp)` + // rsync
-	`|\.syncthing\..*\.tmp|~syncthing~.*\.tmp|\.stfolder.*|\.stversions|\.stignore|.*\.sync-conflict-[0-9]{8}-[0-9]{6}.*)$`) // Syncthing
+// CreateJobDir makes an empty job directory. One that exists is PATH_CONFLICT.
+func CreateJobDir(root *beneath.Root, dir string) error {
+	if _, err := root.MkdirAll(Jobs, 0o755); err != nil {
+		return err
+	}
+	for _, name := range []string{dir, dir + "/" + Payload} {
+		if err := root.Mkdir(name, dirMode); err != nil {
+			return err
+		}
+	}
+	_, err := MakeAux(root, dir)
+	return err
+}
 
-// IsTemporary reports a name that is never payload: a temporary name of this product, of rsync or of Syncthing.
-func IsTemporary(name string) bool { return temporary.MatchString(name) }
-
-// JobDirs calls each for every job directory of a root, in no order, whatever is in it. Other names are passed over. A
-// root without job directories is no error.
-func JobDirs(root *beneath.Root, each func(jobID string, attempt uint32) error) error {
-	err := root.ReadDir(Jobs, func(e beneath.Entry) error {
-		if id, attempt, ok := ParseJobDir(e.Name); ok && e.Type.IsDir() {
-			return each(id, attempt)
+// JobDirs lists the paths of a job's directories in a root, whatever is in them.
+func JobDirs(root *beneath.Root, jobID string) (dirs []string, err error) {
+	err = list(root, Jobs, func(name string) error {
+		if id, _, _ := ParseJobDir(name); id == jobID {
+			dirs = append(dirs, path.Join(Jobs, name))
 		}
 		return nil
 	})
-	var own *beneath.Error
-	if errors.As(err, &own) && own.Code == beneath.NotFound && own.Path == Jobs {
-		return nil
-	}
-	return err
+	return dirs, err
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -20,20 +21,20 @@ import (
 
 func TestReceive(t *testing.T) {
 	r, job := staged(t)
-	got, err := layout.Receive(t.Context(), r, jobID, 3, expect())
+	got, err := layout.Receive(r, layout.JobDir(jobID, 3), expect())
 	must(t, err)
 	raw, err := os.ReadFile(filepath.Join(job, layout.ManifestFile))
 	must(t, err)
-	if got.ManifestSHA256 != sum(string(raw)) || !proto.Equal(got.Manifest, manifest()) || got.Marker.ManifestBytes != uint64(len(raw)) || got.Extras.Count != 0 {
+	if got.SHA256 != sum(string(raw)) || !proto.Equal(got.Manifest, manifest()) || got.Bytes != uint64(len(raw)) || got.Torrent.Name != "t" {
 		t.Errorf("%+v", got)
 	}
 	exp := expect()
-	exp.ManifestSHA256 = got.ManifestSHA256
-	if _, err := layout.Receive(t.Context(), r, jobID, 3, exp); err != nil {
+	exp.ManifestSHA256 = got.SHA256
+	if _, err := layout.Receive(r, layout.JobDir(jobID, 3), exp); err != nil {
 		t.Error(err)
 	}
 	exp.ManifestSHA256 = sum("another")
-	_, err = layout.Receive(t.Context(), r, jobID, 3, exp)
+	_, err = layout.Receive(r, layout.JobDir(jobID, 3), exp)
 	mustCode(t, "another digest in the evidence", err, manifestInvalid)
 }
 
@@ -45,68 +46,19 @@ func rewrite(t *testing.T, name string, change func([]byte) []byte) {
 	must(t, os.WriteFile(name, change(b), 0o600))
 }
 
-func TestReceiveIgnoresWhatIsNotComplete(t *testing.T) {
-	for name, spoil := range map[string]func(t *testing.T, job string){
-		"no directory": func(t *testing.T, job string) { must(t, os.RemoveAll(job)) },
-		"no marker":    func(t *testing.T, job string) { must(t, os.Remove(filepath.Join(job, "ready.json"))) },
-		"no manifest":  func(t *testing.T, job string) { must(t, os.Remove(filepath.Join(job, "manifest.json"))) },
-		"marker is a link": func(t *testing.T, job string) {
-			must(t, os.Rename(filepath.Join(job, "ready.json"), filepath.Join(job, "elsewhere")))
-			must(t, os.Symlink("elsewhere", filepath.Join(job, "ready.json")))
-		},
-		"manifest is a link": func(t *testing.T, job string) {
-			must(t, os.Rename(filepath.Join(job, "manifest.json"), filepath.Join(job, "elsewhere")))
-			must(t, os.Symlink("elsewhere", filepath.Join(job, "manifest.json")))
-		},
-		"marker has two names": func(t *testing.T, job string) {
-			must(t, os.Link(filepath.Join(job, "ready.json"), filepath.Join(job, "second")))
-		},
-		"manifest has two names": func(t *testing.T, job string) {
-			must(t, os.Link(filepath.Join(job, "manifest.json"), filepath.Join(job, "second")))
-		},
-		"marker is a directory": func(t *testing.T, job string) {
-			must(t, os.Remove(filepath.Join(job, "ready.json")))
-			must(t, os.Mkdir(filepath.Join(job, "ready.json"), 0o700))
-		},
-		"payload missing": func(t *testing.T, job string) { must(t, os.Remove(filepath.Join(job, "payload/00000005"))) },
-		"payload short":   func(t *testing.T, job string) { must(t, os.Truncate(filepath.Join(job, "payload/00000005"), 1)) },
-		"payload long":    func(t *testing.T, job string) { must(t, os.Truncate(filepath.Join(job, "payload/00000005"), 100)) },
-		"no payload":      func(t *testing.T, job string) { must(t, os.RemoveAll(filepath.Join(job, "payload"))) },
-		"artifact short":  func(t *testing.T, job string) { must(t, os.Truncate(filepath.Join(job, "aux/metainfo"), 1)) },
-	} {
-		r, job := staged(t)
-		spoil(t, job)
-		_, err := layout.Receive(t.Context(), r, jobID, 3, expect())
-		var wait *layout.NotReady
-		if !errors.As(err, &wait) {
-			t.Errorf("%s: %v", name, err)
-			continue
-		}
-		if payload := strings.HasPrefix(name, "payload") || name == "no payload" || name == "artifact short"; payload != (wait.Incomplete > 0) || payload != (wait.First != "") {
-			t.Errorf("%s: %+v", name, wait)
-		}
-	}
-	r, job := staged(t)
-	must(t, os.Truncate(filepath.Join(job, "payload/00000000"), 6))
-	got, err := layout.Receive(t.Context(), r, jobID, 3, expect())
-	var wait *layout.NotReady
-	if !errors.As(err, &wait) || wait.Incomplete != 1 || wait.First != "payload/00000000" || wait.Have != 10 || wait.Want != 14 || got.Manifest == nil {
-		t.Errorf("%+v, %v", wait, err)
-	}
-}
-
 func TestReceiveRefusesWhatIsWrong(t *testing.T) {
-	const unsafe = pb.ErrorCode_ERROR_CODE_PATH_UNSAFE
-	marker := func(change func([]byte) []byte) func(t *testing.T, job string) {
-		return func(t *testing.T, job string) { rewrite(t, filepath.Join(job, "ready.json"), change) }
+	change := func(name, old, new string) func(*testing.T, string) {
+		return func(t *testing.T, job string) {
+			rewrite(t, filepath.Join(job, name), func(b []byte) []byte { return bytes.ReplaceAll(b, []byte(old), []byte(new)) })
+		}
 	}
-	replace := func(old, new string) func([]byte) []byte {
-		return func(b []byte) []byte {
-			out := bytes.Replace(b, []byte(old), []byte(new), 1)
-			if bytes.Equal(out, b) {
-				panic("nothing replaced in " + string(b))
-			}
-			return out
+	remove := func(name string) func(*testing.T, string) {
+		return func(t *testing.T, job string) { must(t, os.RemoveAll(filepath.Join(job, name))) }
+	}
+	link := func(name string) func(*testing.T, string) {
+		return func(t *testing.T, job string) {
+			name := filepath.Join(job, name)
+			must(t, errors.Join(os.Rename(name, name+"x"), os.Symlink(filepath.Base(name)+"x", name)))
 		}
 	}
 	for name, c := range map[string]struct {
@@ -114,46 +66,25 @@ func TestReceiveRefusesWhatIsWrong(t *testing.T) {
 		code  pb.ErrorCode
 		text  string
 	}{
-		"manifest altered": {func(t *testing.T, job string) {
-			rewrite(t, filepath.Join(job, "manifest.json"), replace("t/b", "t/c"))
-		}, manifestInvalid, "SHA-256"},
-		"manifest longer": {func(t *testing.T, job string) {
-			rewrite(t, filepath.Join(job, "manifest.json"), func(b []byte) []byte { return append(b, ' ') })
-		}, manifestInvalid, "the marker says"},
-		"manifest no JSON, unknown to the marker": {func(t *testing.T, job string) { // the digest is compared before anything is parsed
-			rewrite(t, filepath.Join(job, "manifest.json"), func(b []byte) []byte { return bytes.Repeat([]byte("{"), len(b)) })
-		}, manifestInvalid, "SHA-256"},
-		"marker for another job": {marker(replace(jobID, otherJob)), manifestInvalid, "job_id"},
-		"marker for another attempt": {marker(func(b []byte) []byte {
-			return bytes.ReplaceAll(bytes.ReplaceAll(b, []byte(`:3,`), []byte(`:4,`)), []byte(`: 3,`), []byte(`:4,`))
-		}), manifestInvalid, "attempt"},
-		"marker with unknown field": {marker(replace("{", `{"unknown":1,`)), manifestInvalid, ""},
-		"marker with a key twice":   {marker(replace("{", `{"format":1,`)), manifestInvalid, ""},
-		"marker too large":          {marker(func(b []byte) []byte { return append(b, bytes.Repeat([]byte(" "), layout.MaxMarker)...) }), manifestInvalid, "larger than"},
-		"marker empty":              {marker(func([]byte) []byte { return nil }), manifestInvalid, ""},
-		"directory is a link": {func(t *testing.T, job string) {
-			must(t, os.Rename(job, job+"x"))
-			must(t, os.Symlink(filepath.Base(job)+"x", job))
-		}, unsafe, "symbolic link"},
-		"directory is a file": {func(t *testing.T, job string) {
-			must(t, os.RemoveAll(job))
-			must(t, os.WriteFile(job, nil, 0o600))
-		}, beneath.PathConflict, ""},
-		"payload is a link": {func(t *testing.T, job string) {
-			must(t, os.Remove(filepath.Join(job, "payload/00000005")))
-			must(t, os.Symlink("00000000", filepath.Join(job, "payload/00000005")))
-		}, unsafe, "payload/00000005"},
-		"payload directory is a link": {func(t *testing.T, job string) {
-			must(t, os.Rename(filepath.Join(job, "payload"), filepath.Join(job, "other")))
-			must(t, os.Symlink("other", filepath.Join(job, "payload")))
-		}, unsafe, ""},
-		"torrent altered": {func(t *testing.T, job string) {
-			rewrite(t, filepath.Join(job, "aux/metainfo"), replace("xyz", "abc"))
-		}, integrity, "aux/metainfo"},
+		"no directory":              {remove(""), beneath.NotFound, ""},
+		"no marker":                 {remove("ready.json"), beneath.NotFound, "ready.json"},
+		"marker is a link":          {link("ready.json"), beneath.PathUnsafe, "symbolic link"},
+		"marker for another job":    {change("ready.json", jobID, otherJob), manifestInvalid, "job_id"},
+		"marker with unknown field": {change("ready.json", "{", `{"unknown":1,`), manifestInvalid, ""},
+		"marker with a key twice":   {change("ready.json", "{", `{"format":1,`), manifestInvalid, ""},
+		"marker too large":          {change("ready.json", "{", strings.Repeat(" ", layout.MaxMarker)+"{"), beneath.FilesystemLimit, "at most"},
+		"no manifest":               {remove("manifest.json"), beneath.NotFound, "manifest.json"},
+		"no torrent":                {remove("aux/metainfo"), beneath.NotFound, "aux/metainfo"},
+		"manifest altered":          {change("manifest.json", "t/b", "t/c"), manifestInvalid, "SHA-256"},
+		// The digest is compared before anything is parsed.
+		"manifest no JSON":    {change("manifest.json", `"`, "{"), manifestInvalid, "SHA-256"},
+		"manifest is a link":  {link("manifest.json"), beneath.PathUnsafe, "symbolic link"},
+		"directory is a link": {link(""), beneath.PathUnsafe, "symbolic link"},
+		"torrent altered":     {change("aux/metainfo", "passkey", "badword"), integrity, "aux/metainfo"},
 	} {
 		r, job := staged(t)
 		c.spoil(t, job)
-		_, err := layout.Receive(t.Context(), r, jobID, 3, expect())
+		_, err := layout.Receive(r, layout.JobDir(jobID, 3), expect())
 		mustCode(t, name, err, c.code)
 		if err != nil && !strings.Contains(err.Error(), c.text) {
 			t.Errorf("%s: %v does not say %q", name, err, c.text)
@@ -162,7 +93,7 @@ func TestReceiveRefusesWhatIsWrong(t *testing.T) {
 }
 
 func TestTheTorrentMustBeTheOneOfTheJob(t *testing.T) {
-	other := "d4:infod4:name1:xee"
+	other := torrentNamed("x")
 	for name, c := range map[string]struct {
 		content string
 		change  func(m *pb.TransferManifest)
@@ -171,7 +102,7 @@ func TestTheTorrentMustBeTheOneOfTheJob(t *testing.T) {
 		"another torrent": {other, func(*pb.TransferManifest) {}, "info dictionary has SHA-256"},
 		"another v1 torrent": {other, func(m *pb.TransferManifest) {
 			m.Source.Resource.Identity = &pb.ResourceIdentity{InfohashV1: strings.Repeat("a", 40)}
-			m.Fingerprints.InfoSha256 = sum("d4:name1:xe")
+			m.Fingerprints.InfoSha256 = infoSum(other)
 		}, "the job is about"},
 		"no torrent": {"d1:ai1ee", func(*pb.TransferManifest) {}, "not a torrent file"},
 		"garbage":    {"garbage", func(*pb.TransferManifest) {}, "not a torrent file"},
@@ -184,7 +115,7 @@ func TestTheTorrentMustBeTheOneOfTheJob(t *testing.T) {
 		m.Artifacts[0].Bytes, m.Artifacts[0].Sha256 = uint64(len(c.content)), sum(c.content)
 		c.change(m)
 		seal(t, r, m)
-		_, err := layout.Receive(t.Context(), r, jobID, 3, layout.Expect{})
+		_, err := layout.Receive(r, layout.JobDir(jobID, 3), layout.Expect{})
 		mustCode(t, name, err, manifestInvalid)
 		if err == nil || !strings.Contains(err.Error(), c.text) {
 			t.Errorf("%s: %v", name, err)
@@ -193,27 +124,16 @@ func TestTheTorrentMustBeTheOneOfTheJob(t *testing.T) {
 }
 
 func TestExtraNamesAreIgnoredAndReported(t *testing.T) {
-	r, job := staged(t)
+	_, job := staged(t)
 	for _, name := range []string{"payload/00000000.sync-conflict-20300102-030405-ABCDEFG", "payload/.00000005.Xy12zZ", "payload/00000001",
 		".syncthing.manifest.json.tmp", "manifest.json.tmp-0123456789abcdef", "notes.txt", "aux/partfile"} {
 		must(t, os.WriteFile(filepath.Join(job, name), nil, 0o600))
 	}
 	must(t, os.MkdirAll(filepath.Join(job, "deep/er"), 0o700))
-	got, err := layout.Receive(t.Context(), r, jobID, 3, expect())
+	got, err := layout.Verify(t.Context(), job, nil)
 	must(t, err)
-	found := map[string]bool{}
-	for _, x := range got.Extras.First {
-		found[x.Name] = x.Temporary
-	}
-	want := map[string]bool{"payload/00000000.sync-conflict-20300102-030405-ABCDEFG": true, "payload/.00000005.Xy12zZ": true, "payload/00000001": false,
-		".syncthing.manifest.json.tmp": true, "manifest.json.tmp-0123456789abcdef": true, "notes.txt": false, "aux/partfile": false, "deep": false}
-	if got.Extras.Count != len(want) || len(found) != len(want) {
-		t.Errorf("%+v", got.Extras)
-	}
-	for name, temporary := range want {
-		if is, ok := found[name]; !ok || is != temporary {
-			t.Errorf("%s: reported %v, temporary %v", name, ok, is)
-		}
+	if !got.OK() || got.ExtraNames != 8 || !slices.Contains(got.Extras, "deep") || !slices.Contains(got.Extras, "payload/00000001") {
+		t.Errorf("%+v", got)
 	}
 	if len(listing(t, filepath.Join(job, "payload"))) != 5 {
 		t.Error("something was removed")
@@ -230,15 +150,6 @@ func TestNames(t *testing.T) {
 			t.Errorf("%q: %q, %d, %v", name, id, attempt, got)
 		}
 	}
-	for name, want := range map[string]bool{
-		"ready.json.tmp-0123456789abcdef": true, ".ready.json.a1B2c3": true, ".~tmp~": true, ".rsync-partial": true, ".syncthing.x.tmp": true,
-		"~syncthing~x.tmp": true, ".stfolder": true, ".stversions": true, ".stignore": true, "x.sync-conflict-20300102-030405-ABCDEFG.bin": true,
-		"00000000": false, "manifest.json": false, "ready.json": false, "metainfo": false, ".hidden": false, "tmp": false, "x.tmp-1": false,
-	} {
-		if layout.IsTemporary(name) != want {
-			t.Errorf("%q", name)
-		}
-	}
 }
 
 func TestValidateManifest(t *testing.T) {
@@ -253,14 +164,13 @@ func TestValidateManifest(t *testing.T) {
 	}{
 		"job of the directory":     {func(m *pb.TransferManifest, e *layout.Expect) { e.JobID = otherJob }, 0, "job_id"},
 		"attempt of the directory": {func(m *pb.TransferManifest, e *layout.Expect) { e.Attempt = 4 }, 0, "attempt"},
-		"receiver":                 {func(m *pb.TransferManifest, e *layout.Expect) { e.ClientID = sourceID }, 0, "target.client_id"},
 		"route kind":               {func(m *pb.TransferManifest, e *layout.Expect) { e.RouteKind = pb.RouteKind_ROUTE_KIND_SYNCTHING }, 0, "route.kind"},
 		"definition":               {func(m *pb.TransferManifest, e *layout.Expect) { e.Definition.ParentJobId = otherJob }, 0, "definition_sha256"},
 		"job":                      {func(m *pb.TransferManifest, e *layout.Expect) { m.JobId = otherJob }, 0, "job_id"},
 		"source":                   {func(m *pb.TransferManifest, e *layout.Expect) { m.Source.ClientId = routeID }, 0, "source"},
 		"resource":                 {func(m *pb.TransferManifest, e *layout.Expect) { m.Source.Resource.ResourceId = "other" }, 0, "source"},
 		"revision":                 {func(m *pb.TransferManifest, e *layout.Expect) { m.Source.ContentRevision = sum("x") }, 0, "content_revision"},
-		"target":                   {func(m *pb.TransferManifest, e *layout.Expect) { m.Target.ClientId, e.ClientID = routeID, "" }, 0, "target.client_id"},
+		"target":                   {func(m *pb.TransferManifest, e *layout.Expect) { m.Target.ClientId = routeID }, 0, "target.client_id"},
 		"route":                    {func(m *pb.TransferManifest, e *layout.Expect) { m.Route.RouteId = jobID }, 0, "route_id"},
 		"baseline":                 {func(m *pb.TransferManifest, e *layout.Expect) { m.Baseline.FreeBytes++ }, 0, "baseline"},
 		"requested": {func(m *pb.TransferManifest, e *layout.Expect) {
@@ -354,4 +264,52 @@ func FuzzManifest(f *testing.F) {
 			t.Fatal("tree fingerprint not recomputed")
 		}
 	})
+}
+
+func TestAManifestThatWouldBeRefusedIsNotWritten(t *testing.T) {
+	r := beneathtest.Open(t, t.TempDir())
+	put(t, r)
+	bad := manifest()
+	bad.Totals.Files++
+	_, err := layout.Seal(r, bad, now)
+	mustCode(t, "wrong totals", err, manifestInvalid)
+	_, err = r.Lstat(layout.JobDir(jobID, 3) + "/" + layout.ManifestFile)
+	mustCode(t, "the manifest", err, beneath.NotFound)
+}
+
+func TestJobDirs(t *testing.T) {
+	r := beneathtest.Open(t, t.TempDir())
+	if dirs, err := layout.JobDirs(r, jobID); err != nil || len(dirs) > 0 {
+		t.Error(dirs, err)
+	}
+	want := []string{layout.JobDir(jobID, 1), layout.JobDir(jobID, 2)}
+	for _, dir := range append(want, layout.JobDir(otherJob, 1)) {
+		must(t, layout.CreateJobDir(r, dir))
+	}
+	mustCode(t, "an attempt again", layout.CreateJobDir(r, want[1]), beneath.PathConflict)
+	must(t, r.Mkdir("jobs/other", 0o700))
+	beneathtest.Write(t, r, layout.JobDir(jobID, 3), nil)
+	dirs, err := layout.JobDirs(r, jobID)
+	if slices.Sort(dirs); err != nil || !slices.Equal(dirs, want) {
+		t.Error(dirs, err)
+	}
+	if st, err := r.Lstat(want[0]); err != nil || st.Mode.Perm() != 0o700 {
+		t.Error(st.Mode, err)
+	}
+}
+
+// A process that dies before any one of its calls leaves a marker only beside a whole manifest.
+func TestDeathAtEveryCall(t *testing.T) {
+	for n, died := 1, true; died; n++ {
+		dir := t.TempDir()
+		plain := beneathtest.Open(t, dir)
+		put(t, plain)
+		hook, reached := beneathtest.Stop(n + 2) // after those that open the root
+		_, err := layout.Seal(beneathtest.Open(t, dir, hook), manifest(), now)
+		died = reached()
+		_, marker := plain.Lstat(layout.JobDir(jobID, 3) + "/" + layout.MarkerFile)
+		if _, refused := layout.Receive(plain, layout.JobDir(jobID, 3), expect()); (refused == nil) != (marker == nil) || !died && (err != nil || n < 10) {
+			t.Fatalf("call %d: sealed with %v; the marker: %v; received with %v", n, err, marker, refused)
+		}
+	}
 }

@@ -15,6 +15,8 @@ import (
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
 	"signalbox/appliance/archive/files/layout"
+	"signalbox/appliance/archive/files/torrent"
+	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/appliance/archive/wire/frame"
 )
 
@@ -25,12 +27,18 @@ const (
 	targetID = "0190c5f0-0000-7000-8000-00000000000b"
 	routeID  = "0190c5f0-0000-7000-8000-00000000000c"
 	revision = "00000000000000000000000000000000000000000000000000000000000000aa"
-	metainfo = "d8:announce3:xyz4:infod4:name1:tee"
-	info     = "d4:name1:te"
 
 	manifestInvalid = pb.ErrorCode_ERROR_CODE_MANIFEST_INVALID
 	integrity       = pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE
 )
+
+func torrentNamed(name string) string {
+	return string(torrenttest.Make(torrenttest.Options{Version: torrenttest.V2, Name: name}, []torrenttest.Entry{{Path: "a", Data: []byte("a")}}))
+}
+
+func infoSum(metainfo string) string { return testkit.Must(torrent.Parse([]byte(metainfo))).V2Hex() }
+
+var metainfo = torrentNamed("t")
 
 var now = time.Date(2030, 1, 2, 3, 4, 5, 6, time.UTC)
 
@@ -61,7 +69,7 @@ func definition() *pb.JobDefinition {
 		JobId:     jobID,
 		Operation: pb.JobOperation_JOB_OPERATION_TRANSFER,
 		Source: &pb.ResourceRef{ClientId: sourceID, ResourceId: "tree:t",
-			Identity: &pb.ResourceIdentity{InfohashV2: sum(info), DisplayName: "t"}},
+			Identity: &pb.ResourceIdentity{InfohashV2: infoSum(metainfo), DisplayName: "t"}},
 		TargetClientId:        targetID,
 		RouteId:               routeID,
 		Requested:             indices(0, 2, 4, 5),
@@ -114,7 +122,7 @@ func manifest() *pb.TransferManifest {
 
 // settle computes fingerprints and totals.
 func settle(m *pb.TransferManifest) {
-	m.Fingerprints = &pb.ManifestFingerprints{TreeSha256: layout.TreeFingerprint(m.Files), InfoSha256: sum(info)}
+	m.Fingerprints = &pb.ManifestFingerprints{TreeSha256: layout.TreeFingerprint(m.Files), InfoSha256: infoSum(metainfo)}
 	m.Totals = &pb.ManifestTotals{Files: uint32(len(m.Files))}
 	for _, f := range m.Files {
 		m.Totals.LogicalBytes += f.LogicalBytes
@@ -127,26 +135,23 @@ func settle(m *pb.TransferManifest) {
 }
 
 func expect() layout.Expect {
-	return layout.Expect{Definition: definition(), ClientID: targetID, RouteKind: pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY}
+	return layout.Expect{Definition: definition(), RouteKind: pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY}
 }
 
 // put makes the job directory with its payload.
 func put(t *testing.T, r *beneath.Root) {
 	t.Helper()
-	must(t, layout.CreateJobDir(r, jobID, 3))
+	must(t, layout.CreateJobDir(r, layout.JobDir(jobID, 3)))
 	for name, content := range payload {
 		beneathtest.Write(t, r, layout.JobDir(jobID, 3)+"/"+name, []byte(content))
 	}
 }
 
 // seal writes manifest and marker.
-func seal(t *testing.T, r *beneath.Root, m *pb.TransferManifest) layout.Written {
+func seal(t *testing.T, r *beneath.Root, m *pb.TransferManifest) {
 	t.Helper()
-	w, err := layout.WriteManifest(r, m)
+	_, err := layout.Seal(r, m, now)
 	must(t, err)
-	_, err = layout.WriteMarker(r, m, w, now)
-	must(t, err)
-	return w
 }
 
 // staged is a root with a complete job directory, and the path of that directory.

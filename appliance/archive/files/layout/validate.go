@@ -1,18 +1,13 @@
 package layout
 
 import (
-	"bytes"
-	"crypto/sha1"
 	"crypto/sha256"
 	"encoding/hex"
 	"slices"
 	"strings"
 
-	"google.golang.org/protobuf/proto"
-
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/files/bencode"
 	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/archive/files/torrent"
 	"signalbox/appliance/archive/wire/frame"
@@ -24,16 +19,8 @@ type Expect struct {
 	JobID          string
 	Attempt        uint32
 	Definition     *pb.JobDefinition // of the assigned job
-	ClientID       string            // the receiver
 	RouteKind      pb.RouteKind
 	ManifestSHA256 string // from an evidence
-}
-
-func decode(name string, content []byte, m proto.Message) error {
-	if v := frame.DecodeFile(content, m); v != nil {
-		return failure(v.Code, name, "%w", v)
-	}
-	return nil
 }
 
 func digest(b []byte) string {
@@ -66,8 +53,6 @@ func checkIdentity(m *pb.TransferManifest, exp Expect) error {
 		return invalid(ManifestFile, "job_id: must be that of the directory, %s", exp.JobID)
 	case exp.Attempt != 0 && m.Attempt != exp.Attempt:
 		return invalid(ManifestFile, "attempt: must be that of the directory, %d", exp.Attempt)
-	case exp.ClientID != "" && m.Target.ClientId != exp.ClientID:
-		return invalid(ManifestFile, "target.client_id: must be the receiver, %s", exp.ClientID)
 	case exp.RouteKind != 0 && m.Route.Kind != exp.RouteKind:
 		return invalid(ManifestFile, "route.kind: must be that of the route")
 	}
@@ -235,50 +220,4 @@ func TreeFingerprint(files []*pb.ManifestFile) string {
 		return "" // a path twice: refused elsewhere
 	}
 	return text
-}
-
-// InfoDigests returns the SHA-1 and SHA-256 of the info dictionary in a torrent file, in hexadecimal: the first is
-// infohash_v1, the second infohash_v2 and fingerprints.info_sha256.
-func InfoDigests(metainfo []byte) (sha1Hex, sha256Hex string, err error) {
-	d := bencode.NewDecoder(metainfo, bencode.Limits{Bytes: torrent.MaxMetainfoBytes})
-	var info []byte
-	err = d.Dict(func(key []byte) error {
-		from := d.Offset()
-		if err := d.Skip(); err != nil {
-			return err
-		}
-		if bytes.Equal(key, []byte("info")) {
-			info = d.Slice(from, d.Offset())
-		}
-		return nil
-	})
-	if err == nil {
-		err = d.End()
-	}
-	if err == nil && info == nil {
-		err = d.Fail(0, "there is no info dictionary")
-	}
-	if err != nil {
-		return "", "", err
-	}
-	one := sha1.Sum(info)
-	return hex.EncodeToString(one[:]), digest(info), nil
-}
-
-// checkMetainfo compares the torrent file of a job directory with the manifest and the resource's identity.
-func checkMetainfo(name string, content []byte, m *pb.TransferManifest) error {
-	v1, v2, err := InfoDigests(content)
-	if err != nil {
-		return invalid(name, "is not a torrent file: %w", err)
-	}
-	id := m.Source.GetResource().GetIdentity()
-	switch {
-	case v2 != m.Fingerprints.GetInfoSha256():
-		return invalid(name, "its info dictionary has SHA-256 %s, the manifest says %s", v2, m.Fingerprints.GetInfoSha256())
-	case id.GetInfohashV1() != "" && id.GetInfohashV1() != v1:
-		return invalid(name, "is the torrent %s, the job is about %s", v1, id.GetInfohashV1())
-	case id.GetInfohashV2() != "" && id.GetInfohashV2() != v2:
-		return invalid(name, "is the torrent %s, the job is about %s", v2, id.GetInfohashV2())
-	}
-	return nil
 }

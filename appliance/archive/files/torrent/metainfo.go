@@ -64,6 +64,8 @@ type Metainfo struct {
 	HasV2  bool
 	InfoV1 [20]byte // SHA-1 of the info dictionary; set when HasV1
 	InfoV2 [32]byte // SHA-256 of it; set when HasV2
+	// InfoSHA256 is that digest of any torrent.
+	InfoSHA256 [32]byte
 
 	Name       string
 	MultiFile  bool
@@ -159,8 +161,8 @@ func Parse(data []byte) (*Metainfo, error) {
 	if m.HasV1 {
 		m.InfoV1 = sha1.Sum(infoBytes)
 	}
-	if m.HasV2 {
-		m.InfoV2 = sha256.Sum256(infoBytes)
+	if m.InfoSHA256 = sha256.Sum256(infoBytes); m.HasV2 {
+		m.InfoV2 = m.InfoSHA256
 	}
 	return m, nil
 }
