@@ -63,7 +63,7 @@ func TestTargetDiskFills(t *testing.T) {
 	must(t, unix.Mount("", r.dst.paths["receive"], "", unix.MS_REMOUNT, "size=8m"))
 	wrote := 0
 	r.dst.hooks["receive"] = func(op beneath.Op, name string) error {
-		if strings.HasSuffix(name, "00000000") && (op == beneath.OpWrite || op == beneath.OpCopyRange || op == beneath.OpCreate) {
+		if strings.HasSuffix(name, "00000000") && (op == beneath.OpWrite || op == beneath.OpCreate) {
 			wrote++
 		}
 		return nil

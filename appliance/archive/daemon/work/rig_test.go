@@ -48,7 +48,7 @@ type stopper struct {
 var changes = map[beneath.Op]bool{beneath.OpCreate: true, beneath.OpMkdir: true, beneath.OpRename: true, beneath.OpLink: true,
 	beneath.OpReflink: true, beneath.OpUnlink: true, beneath.OpRmdir: true, beneath.OpSymlink: true, beneath.OpChmod: true,
 	beneath.OpChown: true, beneath.OpSetTime: true, beneath.OpWrite: true, beneath.OpTruncate: true, beneath.OpAllocate: true,
-	beneath.OpCopyRange: true, beneath.OpSync: true, beneath.OpSyncDir: true}
+	beneath.OpSync: true, beneath.OpSyncDir: true}
 
 func (s *stopper) step(what string, counts bool) error {
 	s.mu.Lock()

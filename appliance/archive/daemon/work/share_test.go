@@ -28,7 +28,7 @@ func overAShare(t *testing.T, read func(ofShare bool) error) *rig {
 	must(t, errors.Join(os.Truncate(r.src.at("content", "shows/large"), 6<<20), os.Chtimes(r.src.at("content", "shows/large"), old, old)))
 	for _, root := range append(slices.Collect(maps.Keys(r.dst.shared)), "receive") {
 		r.dst.hooks[root] = func(op beneath.Op, name string) error {
-			if (op == beneath.OpRead || op == beneath.OpCopyRange) && strings.HasSuffix(name, largeFile) {
+			if op == beneath.OpRead && strings.HasSuffix(name, largeFile) {
 				return read(root != "receive")
 			}
 			return elsewhere(op, name)

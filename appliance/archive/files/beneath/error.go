@@ -151,7 +151,7 @@ func codeOf(op Op, err error) Code {
 	switch {
 	case reads[op]:
 		return ReadError
-	case op == OpWrite || op == OpTruncate || op == OpAllocate || op == OpCopyRange || op == OpClose || errno == syscall.EIO:
+	case op == OpWrite || op == OpTruncate || op == OpAllocate || op == OpClose || errno == syscall.EIO:
 		return WriteError
 	}
 	return Internal

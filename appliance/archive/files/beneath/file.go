@@ -1,6 +1,7 @@
 package beneath
 
 import (
+	"errors"
 	"io"
 	"io/fs"
 	"os"
@@ -59,7 +60,7 @@ func (r *Root) open(op Op, name string, flags int, mode uint32) (*File, error) {
 	var st unix.Stat_t
 	if err = unix.Fstat(fd, &st); err == nil && st.Mode&unix.S_IFMT != unix.S_IFREG {
 		unix.Close(fd)
-		return nil, &Error{Code: UnsupportedFormat, Op: op, Path: name, Err: notRegular{}}
+		return nil, &Error{Code: UnsupportedFormat, Op: op, Path: name, Err: errors.New("not a regular file")}
 	}
 	if err == nil {
 		_, err = unix.FcntlInt(uintptr(fd), unix.F_SETFL, 0) // blocking again
@@ -70,10 +71,6 @@ func (r *Root) open(op Op, name string, flags int, mode uint32) (*File, error) {
 	}
 	return &File{root: r, name: name, f: os.NewFile(uintptr(fd), name), fd: fd}, nil
 }
-
-type notRegular struct{}
-
-func (notRegular) Error() string { return "not a regular file" }
 
 // Name returns the path the file was opened by.
 func (f *File) Name() string { return f.name }
@@ -93,6 +90,15 @@ func (f *File) wrap(op Op, err error) error {
 		err = pe.Err
 	}
 	return f.root.fail(op, f.name, err)
+}
+
+// do runs one call on the file, after the hook.
+func (f *File) do(op Op, call func() error) error {
+	err := f.root.before(op, f.name)
+	if err == nil {
+		err = retryErr(call)
+	}
+	return f.wrap(op, err)
 }
 
 // ReadAt reads like io.ReaderAt; the end of the file is a bare io.EOF.
@@ -118,21 +124,15 @@ func (f *File) WriteAt(p []byte, off int64) (int, error) {
 
 // Truncate sets the length; what is added is a hole.
 func (f *File) Truncate(size int64) error {
-	if err := f.root.before(OpTruncate, f.name); err != nil {
-		return f.wrap(OpTruncate, err)
-	}
-	return f.wrap(OpTruncate, f.f.Truncate(size))
+	return f.do(OpTruncate, func() error { return f.f.Truncate(size) })
 }
 
 // Sync flushes the file to the medium. After a failure the content must be taken as lost: syncing again proves nothing
 // (archive 2.12, WRITE_ERROR).
 func (f *File) Sync() error {
-	if err := f.root.before(OpSync, f.name); err != nil {
-		return f.wrap(OpSync, err)
-	}
 	change := f.root.unsynced.latest(f.name)
-	if err := f.f.Sync(); err != nil {
-		return f.wrap(OpSync, err)
+	if err := f.do(OpSync, f.f.Sync); err != nil {
+		return err
 	}
 	f.root.unsynced.synced(f.name, change)
 	return nil
@@ -151,44 +151,31 @@ func (f *File) TryLock() (bool, error) {
 func (f *File) Unlock() { _ = unix.Flock(f.fd, unix.LOCK_UN) }
 
 // Stat describes the open file.
-func (f *File) Stat() (Stat, error) {
-	if err := f.root.before(OpStat, f.name); err != nil {
-		return Stat{}, f.wrap(OpStat, err)
-	}
-	var st Stat
-	err := retryErr(func() (err error) {
+func (f *File) Stat() (st Stat, err error) {
+	err = f.do(OpStat, func() (err error) {
 		st, err = f.root.statAt(f.fd, "", f.name)
 		return err
 	})
-	return st, f.wrap(OpStat, err)
+	return st, err
 }
 
 // Chmod sets the permission bits.
 func (f *File) Chmod(mode fs.FileMode) error {
-	if err := f.root.before(OpChmod, f.name); err != nil {
-		return f.wrap(OpChmod, err)
-	}
-	return f.wrap(OpChmod, unix.Fchmod(f.fd, uint32(mode.Perm())))
+	return f.do(OpChmod, func() error { return unix.Fchmod(f.fd, uint32(mode.Perm())) })
 }
 
 // SetMtime sets the modification time; the access time stays, except on FUSE.
 func (f *File) SetMtime(t time.Time) error {
-	if err := f.root.before(OpSetTime, f.name); err != nil {
-		return f.wrap(OpSetTime, err)
-	}
-	return f.wrap(OpSetTime, f.root.setMtime(f.fd, "", t))
+	return f.do(OpSetTime, func() error { return f.root.setMtime(f.fd, "", t) })
 }
 
 // Allocate reserves blocks for the first size bytes and sets the length to at least that; UNSUPPORTED where the file
 // system cannot.
 func (f *File) Allocate(size int64) error {
-	if err := f.root.before(OpAllocate, f.name); err != nil {
-		return f.wrap(OpAllocate, err)
-	}
 	if size == 0 {
 		return nil
 	}
-	return f.wrap(OpAllocate, retryErr(func() error { return fallocate(f.fd, size) }))
+	return f.do(OpAllocate, func() error { return fallocate(f.fd, size) })
 }
 
 // Extents calls each for the runs of data in the file, in order and without overlap, as the file system reports them
@@ -241,22 +228,8 @@ func (f *File) NextData(off, size int64) (start, end int64, err error) {
 	return start, min(end, size), nil
 }
 
-// CopyRange lets the kernel copy n bytes to the same offset of dst and returns how many it copied, which may be fewer;
-// 0 without an error means it will not. UNSUPPORTED where it cannot. Never give it a hole: it may write real zeros.
-func (f *File) CopyRange(dst *File, off, n int64) (int64, error) {
-	if err := dst.root.before(OpCopyRange, dst.name); err != nil {
-		return 0, dst.wrap(OpCopyRange, err)
-	}
-	const most = 1 << 30
-	done, err := retry(func() (int, error) { return copyFileRange(f.fd, dst.fd, off, int(min(n, most))) })
-	return int64(max(done, 0)), dst.wrap(OpCopyRange, err)
-}
-
 // Reflink makes dst, which must be empty, share the blocks of f. UNSUPPORTED where the file system has no clones or the
 // files lie on two of them.
 func (f *File) Reflink(dst *File) error {
-	if err := dst.root.before(OpReflink, dst.name); err != nil {
-		return dst.wrap(OpReflink, err)
-	}
-	return dst.wrap(OpReflink, retryErr(func() error { return cloneFile(dst.fd, f.fd) }))
+	return dst.do(OpReflink, func() error { return cloneFile(dst.fd, f.fd) })
 }

@@ -28,16 +28,9 @@ const dirBuffer = 32 << 10 // bytes the kernel fills with entries at a time
 // grow with the number of names. An error of each ends it and is returned as it is. The directory may change meanwhile;
 // each may itself change it, and sees every name that stays there at least once.
 func (r *Root) ReadDir(name string, each func(Entry) error) error {
-	checked, err := check(OpReadDir, name)
+	fd, err := r.openDir(OpReadDir, name, unix.O_RDONLY)
 	if err != nil {
 		return err
-	}
-	if err := r.before(OpReadDir, name); err != nil {
-		return r.fail(OpReadDir, name, err)
-	}
-	fd, err := r.openat(checked, unix.O_RDONLY|unix.O_DIRECTORY, 0)
-	if err != nil {
-		return r.resolveFailed(OpReadDir, name, err)
 	}
 	defer unix.Close(fd)
 	buf := make([]byte, dirBuffer)

@@ -246,30 +246,12 @@ func (r *Root) Chown(name string, uid, gid int) error {
 // SyncDir flushes a directory, so that names made or removed in it survive a power loss. supported is false, without an
 // error, where the file system has no such flush (archive 7.3); every other failure is WRITE_ERROR.
 func (r *Root) SyncDir(name string) (supported bool, err error) {
-	checked, err := check(OpSyncDir, name)
-	if err != nil {
-		return false, err
-	}
-	if err := r.before(OpSyncDir, name); err != nil {
-		err = r.fail(OpSyncDir, name, err)
-		if IsUnsupported(err) {
-			return false, nil
-		}
-		return false, err
-	}
-	fd, err := r.hold()
-	if err != nil {
-		return false, r.fail(OpSyncDir, name, err)
-	}
-	defer r.drop()
-	if checked != "." {
-		if fd, err = r.openat(checked, unix.O_RDONLY|unix.O_DIRECTORY, 0); err != nil {
-			return false, r.resolveFailed(OpSyncDir, name, err)
-		}
-		defer unix.Close(fd)
-	}
 	change := r.unsynced.latest(path.Clean(name))
-	err = r.fail(OpSyncDir, name, cmp.Or(fsync(fd), r.onBranches(name, fsync)))
+	fd, err := r.openDir(OpSyncDir, name, unix.O_RDONLY)
+	if err == nil {
+		err = r.fail(OpSyncDir, name, cmp.Or(fsync(fd), r.onBranches(name, fsync)))
+		unix.Close(fd)
+	}
 	if err != nil && !IsUnsupported(err) {
 		return false, err
 	}

@@ -324,6 +324,21 @@ func (r *Root) named(op Op, name string, call func(fd int, base string) error) e
 	return nil
 }
 
+// openDir opens a directory for op, after the checks and the hook.
+func (r *Root) openDir(op Op, name string, flags int) (fd int, err error) {
+	checked, err := check(op, name)
+	if err != nil {
+		return -1, err
+	}
+	if err := r.before(op, name); err != nil {
+		return -1, r.fail(op, name, err)
+	}
+	if fd, err = r.openat(checked, flags|unix.O_DIRECTORY, 0); err != nil {
+		return -1, r.resolveFailed(op, name, err)
+	}
+	return fd, nil
+}
+
 // resolveFailed is the failure of the walk to a name, where EXDEV and EINVAL are no answers about op.
 func (r *Root) resolveFailed(op Op, name string, err error) error {
 	e := r.fail(OpOpen, name, err).(*Error)

@@ -10,16 +10,9 @@ import (
 // Sub opens a directory as a root of its own, so that work on its entries does not resolve its path each time. Unlike other roots it
 // can change its own attributes, under the name ".". It leaves syncing to the caller, who must close it.
 func (r *Root) Sub(name string) (*Root, error) {
-	checked, err := check(OpOpen, name)
+	fd, err := r.openDir(OpOpen, name, oPath)
 	if err != nil {
 		return nil, err
-	}
-	if err := r.before(OpOpen, name); err != nil {
-		return nil, r.fail(OpOpen, name, err)
-	}
-	fd, err := r.openat(checked, oPath|unix.O_DIRECTORY, 0)
-	if err != nil {
-		return nil, r.fail(OpOpen, name, err)
 	}
 	var st unix.Stat_t
 	if err := unix.Fstat(fd, &st); err != nil {

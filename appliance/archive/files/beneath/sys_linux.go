@@ -52,11 +52,6 @@ func fallocate(fd int, size int64) error       { return unix.Fallocate(fd, 0, 0,
 func cloneFile(dst, src int) error             { return unix.IoctlFileClone(dst, src) }
 func fragmentSize(st *unix.Statfs_t) uint64    { return uint64(st.Frsize) }
 
-func copyFileRange(src, dst int, off int64, n int) (int, error) {
-	from, to := off, off
-	return unix.CopyFileRange(src, &from, dst, &to, n, 0)
-}
-
 // ownCache names the cache of a file's file system that no read can be shown to bypass; "" if it has none.
 func ownCache(fd int) string {
 	const zfsMagic, vboxsfMagic = 0x2fc12fc1, 0x786f4256

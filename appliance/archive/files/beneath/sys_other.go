@@ -23,7 +23,6 @@ func syncfs(int) error                                  { return unix.ENOSYS }
 func fallocate(int, int64) error                        { return unix.ENOSYS }
 func cloneFile(int, int) error                          { return unix.ENOSYS }
 func fragmentSize(*unix.Statfs_t) uint64                { return 0 }
-func copyFileRange(int, int, int64, int) (int, error)   { return 0, unix.ENOSYS }
 func setTimes(int, string, [2]timespec) error           { return unix.ENOSYS }
 func ownCache(int) string                               { return "" }
 func stopReadahead(int)                                 {}

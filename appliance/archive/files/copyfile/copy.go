@@ -2,217 +2,251 @@ package copyfile
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
-	"hash"
 	"io"
+	"time"
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/beneath"
 )
 
-// pass is one sequential read of a file, block by block, with the digest of all that was read.
-type pass struct {
-	f        *beneath.File
-	o        Options
-	size     int64
-	pos, end int64 // the block that was read last
-	buf      []byte
-	sum      hash.Hash
-	data     int64
-	err      error
+// source is the open file that is brought somewhere, with what is known of that so far.
+type source struct {
+	Result
+	o    Options
+	root *beneath.Root
+	file *beneath.File
 }
 
-func newPass(f *beneath.File, size int64, o Options) *pass {
-	n := o.Buffer
-	if n <= 0 {
-		n = o.Limit.Step()
-	}
-	return &pass{f: f, o: o, size: size, buf: make([]byte, min(int64(n), max(size, 1))), sum: sha256.New()}
-}
-
-// next reads the next block. It returns false at the end and on an error.
-func (p *pass) next(ctx context.Context) bool {
-	p.pos = p.end
-	if p.pos >= p.size || p.err != nil {
-		return false
-	}
-	n := int(min(int64(len(p.buf)), p.size-p.pos))
-	if p.err = p.o.Limit.Wait(ctx, n); p.err != nil {
-		return false
-	}
-	if err := ctx.Err(); err != nil {
-		p.err = context.Cause(ctx)
-		return false
-	}
-	got, err := p.f.ReadAt(p.buf[:n], p.pos)
-	if got < n {
-		if err == io.EOF {
-			err = failure(stale, p.f.Name(), "cut off while it was read: %d bytes before, %d now", p.size, p.pos+int64(got))
-		}
-		p.err = err
-		return false
-	}
-	p.end = p.pos + int64(n)
-	p.sum.Write(p.block())
-	return true
-}
-
-// block is what next read.
-func (p *pass) block() []byte { return p.buf[:p.end-p.pos] }
-
-// done tells that the block is where it belongs.
-func (p *pass) done(data int64) { p.data += data; p.report(p.data) }
-
-func (p *pass) report(data int64) {
-	if p.o.Progress != nil {
-		p.o.Progress(p.end, data)
-	}
-}
-
-// finish puts the digest into the result and compares it.
-func (p *pass) finish(r *Result, name string) error {
-	p.sum.Sum(r.SHA256[:0])
-	r.Digested = true
-	if p.o.SHA256 != nil && *p.o.SHA256 != r.SHA256 {
-		return failure(integrity, name, "content has SHA-256 %x, expected %x", r.SHA256, *p.o.SHA256)
-	}
-	return nil
-}
-
-// Copy copies a file to a new name: its data extents, or with Dense every byte. An existing name is PATH_CONFLICT. On failure the
-// new file is removed. Only the new file is flushed: flush its directory.
-func Copy(ctx context.Context, src *beneath.Root, from string, dst *beneath.Root, to string, o Options) (r Result, err error) {
-	f, before, err := source(src, from, &o)
+// with opens and describes a file, and calls do.
+func with(root *beneath.Root, name string, o Options, do func(*source) error) (Result, error) {
+	f, err := root.Open(name)
 	if err != nil {
 		return Result{}, err
 	}
 	defer f.Close()
-	r = Result{Method: pb.MaterializeMethod_MATERIALIZE_METHOD_COPY_SPARSE, Source: before}
-	if o.Dense {
-		r.Method = pb.MaterializeMethod_MATERIALIZE_METHOD_COPY
+	s := &source{o: o, root: root, file: f}
+	if s.Source, err = f.Stat(); err == nil && o.Check != nil {
+		err = o.Check(s.Source)
 	}
-	target, err := dst.Create(to, 0o600)
+	if err == nil {
+		err = f.Extents(func(_, n int64) error {
+			s.Extents++
+			s.Data += n
+			return nil
+		})
+	}
+	if err == nil {
+		err = do(s)
+	}
+	return s.Result, err
+}
+
+// unchanged compares the open file, and what its name leads to now, with the stat taken before.
+func (s *source) unchanged() error {
+	name, before := s.file.Name(), s.Source
+	after, err := s.file.Stat()
 	if err != nil {
-		return r, err
+		return err
+	}
+	switch named, err := s.root.Lstat(name); {
+	case beneath.IsNotFound(err):
+		return failure(stale, name, "removed while it was read")
+	case err != nil:
+		return err
+	case named.Dev != before.Dev || named.KernelIno() != before.KernelIno():
+		return failure(stale, name, "replaced by another file while it was read")
+	case !after.Unchanged(before):
+		return failure(stale, name, "changed while it was read: %d bytes of %s before, %d bytes of %s after",
+			before.Size, before.Mtime().Format(time.RFC3339Nano), after.Size, after.Mtime().Format(time.RFC3339Nano))
+	}
+	return nil
+}
+
+// read digests the source, or its clone, block by block. each may be nil.
+func (s *source) read(ctx context.Context, f *beneath.File, each func(block []byte, offset int64) error) error {
+	size, sum := s.Source.Size, sha256.New()
+	buf := make([]byte, min(int64(cmp.Or(s.o.Buffer, s.o.Limit.Step())), size))
+	for offset := int64(0); offset < size; offset += int64(len(buf)) {
+		block := buf[:min(int64(len(buf)), size-offset)]
+		if err := cmp.Or(s.o.Limit.Wait(ctx, len(block)), context.Cause(ctx)); err != nil {
+			return err
+		}
+		n, err := f.ReadAt(block, offset)
+		if err == io.EOF {
+			return failure(stale, f.Name(), "cut off while it was read: %d bytes before, %d now", size, offset+int64(n))
+		}
+		if err == nil && each != nil {
+			err = each(block, offset)
+		}
+		if err != nil {
+			return err
+		}
+		sum.Write(block)
+		s.progress(offset + int64(n))
+	}
+	s.SHA256, s.Digested = [sha256.Size]byte(sum.Sum(nil)), true
+	return nil
+}
+
+// progress reports that the file is done up to an offset. Until the end, the bytes of data are an estimate.
+func (s *source) progress(offset int64) {
+	if s.o.Progress != nil {
+		s.o.Progress(offset, min(offset, s.Data))
+	}
+}
+
+// digest is read for the methods that need not read.
+func (s *source) digest(ctx context.Context, f *beneath.File) error {
+	if !s.o.SkipDigest {
+		return s.read(ctx, f, nil)
+	}
+	s.progress(s.Source.Size)
+	return nil
+}
+
+func (s *source) rename(ctx context.Context, dst *beneath.Root, to string) error {
+	if !s.root.SameFilesystem(dst) { // known before everything is read
+		return failure(beneath.Unsupported, to, "source and target are not on one file system")
+	}
+	// Where a rename is a link and an unlink, FUSE and NFS would keep an open file under a hidden second name.
+	if err := cmp.Or(s.digest(ctx, s.file), s.unchanged(), s.file.Close()); err != nil {
+		return err
+	}
+	if err := s.root.RenameNoReplace(s.file.Name(), dst, to); err != nil {
+		return err
+	}
+	f, err := dst.Open(to)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if st, err := f.Stat(); err != nil {
+		return err
+	} else if !st.SameFile(s.Source) && !st.Renamed(s.Source) {
+		return failure(stale, to, "another file than the one renamed")
+	}
+	return s.settle(f)
+}
+
+// link shares the inode, so neither mode nor time is touched.
+func (s *source) link(ctx context.Context, dst *beneath.Root, to string) (err error) {
+	if err := s.root.Link(s.file.Name(), dst, to); err != nil {
+		return err
 	}
 	defer func() {
-		if closed := target.Close(); err == nil {
-			err = closed
-		}
 		if err != nil {
 			err = errors.Join(err, dst.Unlink(to))
 		}
 	}()
-	c := &copier{pass: newPass(f, before.Size, o), to: target, result: &r, ranges: !o.Dense}
-	if err = c.run(ctx); err != nil {
-		return r, err
-	}
-	if err = unchanged(f, src, before); err != nil {
-		return r, err
-	}
-	return r, settle(target, &r, o)
-}
-
-// copier writes what a pass reads.
-type copier struct {
-	*pass
-	to          *beneath.File
-	start, stop int64 // the data extent at or after the block, once asked for; stop 0 before
-	ranges      bool  // the kernel may copy ranges
-	result      *Result
-}
-
-func (c *copier) run(ctx context.Context) error {
-	if c.o.Dense {
-		if err := c.to.Allocate(c.size); err != nil && !beneath.IsUnsupported(err) {
-			return err
-		}
-	}
-	for c.next(ctx) {
-		data, err := c.write()
-		if err != nil {
-			return err
-		}
-		c.done(data)
-	}
-	if c.err != nil {
-		return c.err
-	}
-	if err := c.finish(c.result, c.f.Name()); err != nil {
+	if s.Target, err = dst.Lstat(to); err != nil {
 		return err
 	}
-	return c.to.Truncate(c.size) // a hole at the end
+	if now, err := s.file.Stat(); err != nil {
+		return err
+	} else if !s.Target.Linked(now) {
+		return failure(stale, s.file.Name(), "replaced by another file while it was linked")
+	}
+	if err := s.digest(ctx, s.file); err != nil {
+		return err
+	}
+	return cmp.Or(s.flush(s.file), s.unchanged())
 }
 
-// write puts the data of the block into the target, and returns the bytes of data in the
-// block. The hole map is asked after the block was read; a hole that was read as something else than zeros is a wrong map.
-func (c *copier) write() (data int64, err error) {
-	if c.o.Dense {
-		if err := c.copyOut(c.pos, c.end); err != nil {
-			return 0, err
-		}
+// create makes a new file and has it filled. It is removed again on failure.
+func (s *source) create(ctx context.Context, dst *beneath.Root, to string, fill func(context.Context, *beneath.File) error) error {
+	f, err := dst.Create(to, 0o600)
+	if err != nil {
+		return err
 	}
-	for at := c.pos; at < c.end; {
-		if at >= c.stop {
-			if c.start, c.stop, err = c.f.NextData(at, c.size); err != nil {
-				return data, err
-			}
-			if c.start < c.stop {
-				c.result.Extents++
-				c.result.Data += c.stop - c.start
-			} else {
-				c.start, c.stop = c.size, c.size+1 // none left
-			}
-		}
-		from, to := max(at, c.start), min(c.stop, c.end)
-		if hole := min(from, c.end); hole > at && !c.o.Dense && !isZero(c.buf[at-c.pos:hole-c.pos]) {
-			return data, failure(integrity, c.f.Name(), "the file system reports a hole between byte %d and byte %d, but there is data", at, hole)
-		}
-		if from >= c.end {
-			break
-		}
-		if !c.o.Dense {
-			if err := c.copyOut(from, to); err != nil {
-				return data, err
-			}
-		}
-		data += to - from
-		at = to
+	if err = fill(ctx, f); err == nil {
+		err = s.unchanged()
 	}
-	return data, nil
+	if err == nil {
+		err = s.settle(f)
+	}
+	if err = cmp.Or(err, f.Close()); err != nil {
+		return errors.Join(err, dst.Unlink(to))
+	}
+	return nil
 }
 
-// copyOut writes the bytes from..to, which lie in the block.
-func (c *copier) copyOut(from, to int64) error {
-	for c.ranges && from < to {
-		n, err := c.f.CopyRange(c.to, from, to-from)
-		if beneath.IsUnsupported(err) || err == nil && n == 0 {
-			c.ranges = false
-			break
-		}
-		if err != nil {
+// reflink digests the clone: what it reads is what will be used, and the source is compared by its stat.
+func (s *source) reflink(ctx context.Context, clone *beneath.File) error {
+	if err := s.file.Reflink(clone); err != nil {
+		return err
+	}
+	return s.digest(ctx, clone)
+}
+
+// copy keeps the holes of a file that has some by leaving out its zeros, so a wrong hole map cannot lose data.
+func (s *source) copy(ctx context.Context, to *beneath.File) error {
+	dense := s.o.Dense || s.Method == pb.MaterializeMethod_MATERIALIZE_METHOD_COPY
+	if dense {
+		s.Method = pb.MaterializeMethod_MATERIALIZE_METHOD_COPY
+		if err := to.Allocate(s.Source.Size); err != nil && !beneath.IsUnsupported(err) {
 			return err
 		}
-		from += n
 	}
-	if from >= to {
-		return nil
+	err := s.read(ctx, s.file, func(block []byte, offset int64) error {
+		if !dense && s.Data < s.Source.Size {
+			return writeData(to, block, offset)
+		}
+		_, err := to.WriteAt(block, offset)
+		return err
+	})
+	if err != nil {
+		return err
 	}
-	_, err := c.to.WriteAt(c.buf[from-c.pos:to-c.pos], from)
+	return to.Truncate(s.Source.Size) // a hole at the end
+}
+
+// writeData writes the runs of pages that are not all zeros.
+func writeData(to *beneath.File, block []byte, offset int64) error {
+	var zeros [4096]byte
+	for start, at := 0, 0; start < len(block); at += len(zeros) {
+		at = min(at, len(block))
+		if page := block[at:min(at+len(zeros), len(block))]; bytes.Equal(page, zeros[:len(page)]) {
+			if start < at {
+				if _, err := to.WriteAt(block[start:at], offset+int64(start)); err != nil {
+					return err
+				}
+			}
+			start = at + len(zeros)
+		}
+	}
+	return nil
+}
+
+// settle sets mode and time as far as the file system keeps them, flushes and describes.
+func (s *source) settle(f *beneath.File) (err error) {
+	if err := f.Chmod(cmp.Or(s.o.Mode, 0o600|s.Source.Mode&0o100)); err != nil && !beneath.CannotKeep(err) {
+		return err
+	}
+	if s.o.Mtime.IsZero() {
+		s.o.Mtime = s.Source.Mtime()
+	}
+	if err := f.SetMtime(s.o.Mtime); err != nil && !beneath.CannotKeep(err) {
+		return err
+	}
+	if s.o.Dress != nil {
+		if err := s.o.Dress(); err != nil {
+			return err
+		}
+	}
+	if err := s.flush(f); err != nil {
+		return err
+	}
+	s.Target, err = f.Stat()
 	return err
 }
 
-var zeros [64 << 10]byte
-
-func isZero(b []byte) bool {
-	for len(b) > 0 {
-		n := min(len(b), len(zeros))
-		if !bytes.Equal(b[:n], zeros[:n]) {
-			return false
-		}
-		b = b[n:]
+func (s *source) flush(f *beneath.File) error {
+	if s.o.SkipFlush {
+		return nil
 	}
-	return true
+	return f.Sync()
 }

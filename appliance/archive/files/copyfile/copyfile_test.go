@@ -28,8 +28,7 @@ const (
 	byCopy    = pb.MaterializeMethod_MATERIALIZE_METHOD_COPY
 	bySparse  = pb.MaterializeMethod_MATERIALIZE_METHOD_COPY_SPARSE
 
-	stale     = pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT
-	integrity = pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE
+	stale = pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT
 )
 
 type methods = []pb.MaterializeMethod
@@ -70,8 +69,6 @@ func TestEveryMethodBringsTheContent(t *testing.T) {
 		{"link", methods{byLink, bySparse}, nil, byLink},
 		{"copy", methods{byCopy}, nil, byCopy},
 		{"sparse copy", methods{bySparse}, nil, bySparse},
-		{"copy without kernel ranges", methods{bySparse}, []beneath.Hook{beneathtest.Always(beneath.OpCopyRange, "", syscall.EXDEV)}, bySparse},
-		{"copy without kernel ranges in the middle", methods{bySparse}, []beneath.Hook{beneathtest.Fail(beneath.OpCopyRange, "", 2, syscall.EINVAL)}, bySparse},
 		{"copy without a hole map", methods{bySparse}, []beneath.Hook{beneathtest.Always(beneath.OpSeek, "", syscall.EINVAL)}, bySparse},
 		{"reservation not possible", methods{byCopy}, []beneath.Hook{beneathtest.Always(beneath.OpAllocate, "", syscall.EOPNOTSUPP)}, byCopy},
 		{"third choice", methods{byLink, byReflink, bySparse}, []beneath.Hook{
@@ -201,20 +198,14 @@ func TestHolesBetweenAndAtTheEnd(t *testing.T) {
 	}
 }
 
-// A hole map that hides data must not lead to a copy that is taken for good.
-func TestAWrongHoleMapFailsTheCopy(t *testing.T) {
+func TestAWrongHoleMapLosesNoData(t *testing.T) {
 	dir := t.TempDir()
 	content(t, dir, 300_001)
 	r := beneathtest.Open(t, dir, beneathtest.Always(beneath.OpSeek, "source", syscall.ENXIO))
-	_, err := copyfile.Copy(t.Context(), r, "source", r, "target", copyfile.Options{Buffer: 100_000})
-	mustCode(t, "copy", err, integrity)
-	if _, err := r.Lstat("target"); !beneath.IsNotFound(err) {
-		t.Error(err)
-	}
-	res, err := copyfile.Copy(t.Context(), r, "source", r, "target", copyfile.Options{Buffer: 100_000, Dense: true}) // does not go by the map
+	res, err := copyfile.Copy(t.Context(), r, "source", r, "target", copyfile.Options{Buffer: 100_000})
 	must(t, err)
 	got, err := os.ReadFile(filepath.Join(dir, "target"))
-	if err != nil || sha256.Sum256(got) != res.SHA256 {
+	if err != nil || !bytes.Equal(got, random(300_001)) || sha256.Sum256(got) != res.SHA256 {
 		t.Errorf("%d bytes, %v", len(got), err)
 	}
 }
@@ -263,30 +254,9 @@ func TestCheckSeesTheSourceFirst(t *testing.T) {
 	}
 }
 
-func TestExpectedDigest(t *testing.T) {
-	for _, m := range (methods{byRename, byLink, byCopy, bySparse}) {
-		dir := t.TempDir()
-		want := sha256.Sum256(content(t, dir, 1000))
-		r := beneathtest.Open(t, dir)
-		other := sha256.Sum256(nil)
-		_, err := copyfile.Place(t.Context(), r, "source", r, "target", methods{m}, copyfile.Options{SHA256: &other, SkipDigest: true})
-		mustCode(t, m.String(), err, integrity)
-		if _, err := r.Lstat("target"); !beneath.IsNotFound(err) {
-			t.Error(err)
-		}
-		_, err = copyfile.Place(t.Context(), r, "source", r, "target", methods{m}, copyfile.Options{SHA256: &want})
-		must(t, err)
-	}
-}
-
 func TestFaultsOfTheDisk(t *testing.T) {
 	fail := func(op beneath.Op, name string, n int, errno syscall.Errno) func() beneath.Hook {
 		return func() beneath.Hook { return beneathtest.Fail(op, name, n, errno) }
-	}
-	unranged := func(hook func() beneath.Hook) func() beneath.Hook {
-		return func() beneath.Hook {
-			return beneathtest.All(beneathtest.Always(beneath.OpCopyRange, "", syscall.EXDEV), hook())
-		}
 	}
 	for _, c := range []struct {
 		name string
@@ -294,9 +264,8 @@ func TestFaultsOfTheDisk(t *testing.T) {
 		want beneath.Code
 	}{
 		{"bad sector", fail(beneath.OpRead, "source", 2, syscall.EIO), beneath.ReadError},
-		{"no space for a range", fail(beneath.OpCopyRange, "", 2, syscall.ENOSPC), beneath.NoSpace},
-		{"no space", unranged(fail(beneath.OpWrite, "", 2, syscall.ENOSPC)), beneath.NoSpace},
-		{"write error", unranged(fail(beneath.OpWrite, "", 2, syscall.EIO)), beneath.WriteError},
+		{"no space", fail(beneath.OpWrite, "", 2, syscall.ENOSPC), beneath.NoSpace},
+		{"write error", fail(beneath.OpWrite, "", 2, syscall.EIO), beneath.WriteError},
 		{"flush error", fail(beneath.OpSync, "", 1, syscall.EIO), beneath.WriteError},
 		{"error on close", fail(beneath.OpClose, "target", 1, syscall.EIO), beneath.WriteError},
 	} {
