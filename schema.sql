@@ -1432,7 +1432,6 @@ CREATE TABLE inventory_requests (
   scope       INTEGER NOT NULL,
   purpose     INTEGER NOT NULL,
   query       BLOB    NOT NULL,             -- InventoryQuery without its ID: what each query of the request starts from
-  single      INTEGER NOT NULL CHECK (single IN (0, 1)), -- one page, not all of them
   state       TEXT    NOT NULL CHECK (state IN ('open', 'complete', 'failed')),
   faults      INTEGER NOT NULL DEFAULT 0,   -- begun anew because the answer was faulty
   restarts    INTEGER NOT NULL DEFAULT 0,   -- begun anew because the inventory changed

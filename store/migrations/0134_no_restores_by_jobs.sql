@@ -25,3 +25,6 @@ UPDATE archive_policies SET rule = json_remove(rule, '$.groups');
 
 -- Whether the content of a held eviction is at its source is no longer stored.
 UPDATE archive_held_evictions SET state = 'held' WHERE state = 'absent';
+
+-- A request for an inventory now always takes all its pages.
+ALTER TABLE inventory_requests DROP COLUMN single;

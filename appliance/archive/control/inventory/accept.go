@@ -39,12 +39,9 @@ func violation(format string, args ...any) step {
 }
 
 // accept applies the snapshot rules (archive 5.3) to the next chunk of the query, and moves q on when the chunk
-// counts. It looks at nothing but its arguments.
+// counts. It looks at nothing but its arguments. The rules that a chunk has by itself are those of package valid.
 func accept(r *Request, q *Query, client uuid.UUID, c *pb.InventoryChunk) step {
-	snapshot, err := uuid.Parse(c.GetSnapshotId())
-	if err != nil || snapshot == uuid.Nil {
-		return violation("snapshot_id: %q is not a UUID", c.GetSnapshotId())
-	}
+	snapshot, _ := uuid.Parse(c.GetSnapshotId())
 	var out step
 	if q.Snapshot != snapshot {
 		out.discard = q.Chunks > 0
@@ -59,7 +56,7 @@ func accept(r *Request, q *Query, client uuid.UUID, c *pb.InventoryChunk) step {
 		return out.and(violation("chunk_index: %d came where %d was expected", c.GetChunkIndex(), q.Chunks))
 	}
 	if c.GetError() != nil {
-		return out.and(acceptError(c))
+		return out.and(step{verdict: fail, error: c.GetError()})
 	}
 	if c.GetRevision() != q.Revision {
 		return out.and(violation("revision: it changed from %d to %d within a snapshot", q.Revision, c.GetRevision()))
@@ -78,17 +75,11 @@ func accept(r *Request, q *Query, client uuid.UUID, c *pb.InventoryChunk) step {
 		return out
 	}
 	if !c.GetLastChunk() {
-		if c.GetEntriesTotal() != 0 || c.GetNextPageToken() != "" {
-			return out.and(violation("entries_total and next_page_token belong to the last chunk"))
-		}
 		out.verdict = stage
 		return out
 	}
 	if int64(c.GetEntriesTotal()) != q.Entries {
 		return out.and(violation("entries_total: it says %d, but %d entries came", c.GetEntriesTotal(), q.Entries))
-	}
-	if len(c.GetNextPageToken()) > 256 {
-		return out.and(violation("next_page_token: %d bytes, at most 256", len(c.GetNextPageToken())))
 	}
 	if c.GetNextPageToken() != "" && q.Entries == 0 {
 		return out.and(violation("next_page_token: a page without entries has no next one"))
@@ -109,13 +100,6 @@ func changed(out step, r *Request, c *pb.InventoryChunk) step {
 	out.error = &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_STALE_REVISION,
 		Message: fmt.Sprintf("the inventory changed from revision %d to %d between two pages", r.Revision, c.GetRevision())}
 	return out
-}
-
-func acceptError(c *pb.InventoryChunk) step {
-	if !c.GetLastChunk() || entriesOf(c) > 0 {
-		return violation("error: it ends the answer and comes without entries")
-	}
-	return step{verdict: fail, error: c.GetError()}
 }
 
 // limitOf is the most entries that the answer may have, of which some came before this chunk. A tree sends its files first,
@@ -179,23 +163,12 @@ func resourceContent(r *Request, q *Query, client uuid.UUID, list *pb.ResourceLi
 			return fmt.Sprintf("resources: resource %q belongs to the client %q", s.GetResource().GetResourceId(),
 				s.GetResource().GetClientId())
 		}
-		if n := len(s.GetResource().GetResourceId()); n < 1 || n > 160 {
-			return fmt.Sprintf("resources: a resource ID has %d bytes, allowed are 1 to 160", n)
-		}
 	}
 	return ""
 }
 
 func treeContent(r *Request, q *Query, client uuid.UUID, part *pb.ContentTreePart) string {
-	first := q.Chunks == 0
-	switch {
-	case first && q.Page == 0 && part.GetHeader() == nil:
-		return "content_tree: the first chunk has no header"
-	case !first && part.GetHeader() != nil:
-		return "content_tree: only the first chunk has a header"
-	case part.GetContentRevision() == "":
-		return "content_tree: content_revision is missing"
-	case q.ContentRevision != "" && q.ContentRevision != part.GetContentRevision():
+	if q.ContentRevision != "" && q.ContentRevision != part.GetContentRevision() {
 		return "content_tree: content_revision changed within the tree"
 	}
 	q.ContentRevision = part.GetContentRevision()
@@ -203,19 +176,10 @@ func treeContent(r *Request, q *Query, client uuid.UUID, part *pb.ContentTreePar
 		if h.GetResource().GetClientId() != client.String() || h.GetResource().GetResourceId() != r.Query.GetResourceIds()[0] {
 			return fmt.Sprintf("content_tree: the header is of resource %q", h.GetResource().GetResourceId())
 		}
-		if h.GetContentRevision() != part.GetContentRevision() {
-			return "content_tree: the header has another content_revision than its part"
-		}
-		if len(h.GetFiles()) > 0 {
-			return "content_tree: the header has files"
-		}
 	}
 	for _, f := range part.GetFiles() {
 		if int64(f.GetIndex()) <= q.LastIndex {
 			return fmt.Sprintf("content_tree: file %d comes after file %d", f.GetIndex(), q.LastIndex)
-		}
-		if f.GetContentRevision() != part.GetContentRevision() {
-			return fmt.Sprintf("content_tree: file %d has another content_revision than its part", f.GetIndex())
 		}
 		q.LastIndex = int64(f.GetIndex())
 	}

@@ -79,13 +79,8 @@ func TestAcceptFollowsTheSnapshotRules(t *testing.T) {
 		{"changed revision", under(2), edit(treeChunk(2, false, files(2)), func(c *pb.InventoryChunk) { c.Revision = 8 }), faulty, "revision", false},
 		{"wrong total", under(2), lastOf(treeChunk(2, true, files(2)), 4), faulty, "entries_total: it says 4, but 3", false},
 		{"no total", under(2), lastOf(treeChunk(2, true, files(2)), 0), faulty, "entries_total: it says 0", false},
-		{"total too early", under(2), edit(treeChunk(2, false, files(2)), func(c *pb.InventoryChunk) { c.EntriesTotal = 3 }), faulty, "last chunk", false},
-		{"token too early", under(2), edit(treeChunk(2, false, files(2)), func(c *pb.InventoryChunk) { c.NextPageToken = "x" }), faulty, "last chunk", false},
-		{"long token", under(2), edit(lastOf(treeChunk(2, true, files(2)), 3), func(c *pb.InventoryChunk) { c.NextPageToken = strings.Repeat("x", 257) }),
-			faulty, "next_page_token", false},
 		{"a page that leads nowhere", under(0), edit(lastOf(treeChunk(0, true, withHeader(files())), 0), func(c *pb.InventoryChunk) { c.NextPageToken = "x" }),
 			faulty, "next_page_token", false},
-		{"no snapshot", under(0), edit(treeChunk(0, false, withHeader(files(0))), func(c *pb.InventoryChunk) { c.SnapshotId = "x" }), faulty, "snapshot_id", false},
 		{"second snapshot", under(2), edit(treeChunk(0, false, withHeader(files(0))), func(c *pb.InventoryChunk) { c.SnapshotId = other.String() }), stage, "", true},
 		{"second snapshot of another revision", under(2), edit(treeChunk(0, false, withHeader(files(0))), func(c *pb.InventoryChunk) {
 			c.SnapshotId, c.Revision = other.String(), 9
@@ -93,28 +88,15 @@ func TestAcceptFollowsTheSnapshotRules(t *testing.T) {
 		{"second snapshot in its middle", under(2), edit(treeChunk(2, false, files(2)), func(c *pb.InventoryChunk) { c.SnapshotId = other.String() }), faulty, "chunk_index", true},
 		{"error", under(2), &pb.InventoryChunk{SnapshotId: snapshot.String(), Revision: 7, ChunkIndex: 2, LastChunk: true, Error: unavailable}, fail, "", false},
 		{"error at once", under(0), &pb.InventoryChunk{SnapshotId: snapshot.String(), LastChunk: true, Error: unavailable}, fail, "", false},
-		{"error that is not last", under(2), &pb.InventoryChunk{SnapshotId: snapshot.String(), Revision: 7, ChunkIndex: 2, Error: unavailable}, faulty, "error", false},
-		{"error with entries", under(2), edit(treeChunk(2, true, files(2)), func(c *pb.InventoryChunk) { c.Error = unavailable }), faulty, "error", false},
 		{"another scope", under(0), &pb.InventoryChunk{SnapshotId: snapshot.String(), Content: &pb.InventoryChunk_Storage{Storage: &pb.StorageList{}}}, faulty, "scope", false},
-		{"no header", under(0), treeChunk(0, false, files(0)), faulty, "no header", false},
-		{"late header", under(2), treeChunk(2, false, withHeader(files(2))), faulty, "only the first", false},
 		{"header of another resource", under(0), edit(treeChunk(0, false, withHeader(files(0))), func(c *pb.InventoryChunk) {
 			c.GetContentTree().Header.Resource.ResourceId = "s"
 		}), faulty, `resource "s"`, false},
 		{"header of another client", under(0), edit(treeChunk(0, false, withHeader(files(0))), func(c *pb.InventoryChunk) {
 			c.GetContentTree().Header.Resource.ClientId = other.String()
 		}), faulty, "header", false},
-		{"header with files", under(0), edit(treeChunk(0, false, withHeader(files(0))), func(c *pb.InventoryChunk) {
-			c.GetContentTree().Header.Files = files(0).Files
-		}), faulty, "header has files", false},
 		{"content revision changes", under(2), edit(treeChunk(2, false, files(2)), func(c *pb.InventoryChunk) { c.GetContentTree().ContentRevision = "bb" }),
 			faulty, "content_revision changed", false},
-		{"content revision of an entry", under(2), edit(treeChunk(2, false, files(2)), func(c *pb.InventoryChunk) {
-			c.GetContentTree().Files[0].ContentRevision = "bb"
-		}), faulty, "file 2", false},
-		{"content revision missing", under(0), edit(treeChunk(0, false, withHeader(files(0))), func(c *pb.InventoryChunk) {
-			c.GetContentTree().ContentRevision = ""
-		}), faulty, "content_revision is missing", false},
 		{"file twice", under(2), treeChunk(2, false, files(1)), faulty, "file 1 comes after file 1", false},
 		{"files out of order", under(2), treeChunk(2, false, files(4, 3)), faulty, "file 3 comes after file 4", false},
 	} {
@@ -188,8 +170,6 @@ func TestAcceptChecksResources(t *testing.T) {
 		{"two", list("a", "b"), ""},
 		{"none, and no list either", &pb.InventoryChunk{SnapshotId: snapshot.String(), Revision: 7, LastChunk: true}, ""},
 		{"more than asked for", list("a", "b", "c"), "more than the 2"},
-		{"no ID", list(""), "0 bytes"},
-		{"long ID", list(strings.Repeat("x", 161)), "161 bytes"},
 		{"of another client", edit(list("a"), func(c *pb.InventoryChunk) { c.GetResources().Entries[0].Resource.ClientId = other.String() }), "belongs to"},
 	} {
 		q := under(0)

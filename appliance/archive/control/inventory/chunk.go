@@ -83,7 +83,7 @@ func (i *Inventory) take(tx *store.Tx, link archive.Link, r *Request, q *Query, 
 // staged then, and most answers have no other.
 func usedAtOnce(r *Request, last *pb.InventoryChunk) bool {
 	return r.Scope == pb.InventoryScope_INVENTORY_SCOPE_RESOURCES ||
-		r.Scope == pb.InventoryScope_INVENTORY_SCOPE_STORAGE && (r.Single || last.GetNextPageToken() == "")
+		r.Scope == pb.InventoryScope_INVENTORY_SCOPE_STORAGE && last.GetNextPageToken() == ""
 }
 
 // useUp calls fn for the staged chunks of the request, which it deletes, and then for the last one, which was not staged.
@@ -119,7 +119,7 @@ func (i *Inventory) finishPage(tx *store.Tx, link archive.Link, r *Request, q *Q
 		}
 	}
 	i.freeSlot(tx, r.DaemonNo)
-	if next != "" && !r.Single {
+	if next != "" {
 		if err := updateRequest(tx, r); err != nil {
 			return err
 		}
@@ -190,7 +190,7 @@ func (i *Inventory) complete(tx *store.Tx, link archive.Link, r *Request, q *Que
 			entries = append(entries, c.GetStorage().GetEntries()...)
 			return nil
 		})
-		if err == nil && !r.Single {
+		if err == nil {
 			err = replaceStorage(tx, r.DaemonNo, entries)
 		}
 	case pb.InventoryScope_INVENTORY_SCOPE_ROUTES:
@@ -209,7 +209,7 @@ func (i *Inventory) complete(tx *store.Tx, link archive.Link, r *Request, q *Que
 	if err != nil {
 		return err
 	}
-	if whole := !r.Single && len(r.Query.GetResourceIds()) == 0 && r.Query.GetFilter() == nil; whole {
+	if whole := len(r.Query.GetResourceIds()) == 0 && r.Query.GetFilter() == nil; whole {
 		if err := putView(tx, View{DaemonNo: r.DaemonNo, Scope: r.Scope, Epoch: r.Epoch, Revision: r.Revision,
 			RequestNo: r.No, Entries: r.Entries, CommittedAt: tx.Now()}, last.GetUnhashed()); err != nil {
 			return err
@@ -223,7 +223,7 @@ func (i *Inventory) markAbsent(tx *store.Tx, r *Request, last *pb.InventoryChunk
 	var absent, vanished []string
 	if r.Full() {
 		absent, vanished, err = markAbsent(tx, r.DaemonNo, r.FirstQuery)
-	} else if ids := r.Query.GetResourceIds(); len(ids) > 0 && r.Query.GetFilter() == nil && r.NextPage == "" && r.Query.GetPageToken() == "" {
+	} else if ids := r.Query.GetResourceIds(); len(ids) > 0 && r.Query.GetFilter() == nil {
 		absent, vanished, err = markAbsentOnes(tx, r.DaemonNo, r.FirstQuery, ids)
 	}
 	if err == nil && i.o.Absences != nil {
@@ -244,9 +244,6 @@ func (i *Inventory) putTree(tx *store.Tx, r *Request, q *Query) error {
 	c, err := unpackChunk(first[0])
 	if err != nil {
 		return err
-	}
-	if r.Single && (r.NextPage != "" || r.Query.GetPageToken() != "") {
-		return nil // a part of a tree is no tree
 	}
 	former, err := putTree(tx, &Tree{DaemonNo: r.DaemonNo, ResourceID: r.Query.GetResourceIds()[0],
 		ContentRevision: q.ContentRevision, Header: c.GetContentTree().GetHeader(), Files: r.Entries, Epoch: r.Epoch,

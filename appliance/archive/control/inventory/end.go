@@ -24,9 +24,6 @@ func (i *Inventory) faulted(tx *store.Tx, r *Request, detail *pb.ErrorDetail) er
 func (i *Inventory) refused(tx *store.Tx, r *Request, q *Query, detail *pb.ErrorDetail) error {
 	stale := detail.GetCode() == pb.ErrorCode_ERROR_CODE_STALE_REVISION && r.Query.GetExpectedRevision() == 0 ||
 		detail.GetCode() == pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT && q.Page > 0 && r.Query.GetExpectedContentRevision() == ""
-	if r.Single && r.Query.GetPageToken() != "" {
-		stale = false // the token is bound to the revision that is gone
-	}
 	if stale && r.Restarts < maxRestarts {
 		r.Restarts++
 		return i.again(tx, r)

@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/command"
+	"signalbox/appliance/archive/wire/valid"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/wake"
@@ -83,8 +84,8 @@ func New(store store.Lane, o Options) *Inventory {
 }
 
 // Query asks a daemon, for the purpose, and returns at once. wait blocks until the request has ended or ctx has; its error
-// is a *QueryError when the request failed. A query without page_size is followed through all its pages; one with a
-// page_size is for a single page. Invalid names the field that breaks a rule (archive 5.1); NotFound: no such daemon; Unavailable:
+// is a *QueryError when the request failed. It is followed through all its pages.
+// Invalid names the field that breaks a rule (archive 5.1); NotFound: no such daemon; Unavailable:
 // the daemon is offline, or has too many requests open.
 func (i *Inventory) Query(ctx context.Context, daemon uuid.UUID, q *pb.InventoryQuery, purpose pb.InventoryPurpose) (
 	id uuid.UUID, wait func(context.Context) (Result, error), err error) {
@@ -114,17 +115,13 @@ func (i *Inventory) Query(ctx context.Context, daemon uuid.UUID, q *pb.Inventory
 // refused with Unavailable (BUSY) when the daemon has too many requests open.
 func (i *Inventory) Ask(tx *store.Tx, daemon archive.DaemonRef, q *pb.InventoryQuery, purpose pb.InventoryPurpose) (Request, error) {
 	r := Request{ID: uuid.New(), DaemonNo: daemon.No, Scope: q.GetScope(), Purpose: purpose, State: Open, CreatedAt: tx.Now(),
-		Single: q.GetPageSize() > 0, Query: proto.Clone(q).(*pb.InventoryQuery)}
-	r.Query.QueryId = ""
-	r.Query.Purpose = purpose
-	if err := validQuery(r.Query); err != nil {
-		return r, err
-	}
-	if r.Query.PageSize == 0 {
+		Query: proto.CloneOf(q)}
+	r.Query.QueryId, r.Query.Purpose, r.Query.PageSize = r.ID.String(), purpose, treePage
+	if r.Scope == pb.InventoryScope_INVENTORY_SCOPE_RESOURCES {
 		r.Query.PageSize = DefaultPage
-		if r.Scope != pb.InventoryScope_INVENTORY_SCOPE_RESOURCES {
-			r.Query.PageSize = treePage
-		}
+	}
+	if err := valid.AsError(valid.Message(r.Query)); err != nil {
+		return r, err.Fault()
 	}
 	open, err := countOpenRequests(tx, daemon.No)
 	if err != nil {
@@ -139,38 +136,6 @@ func (i *Inventory) Ask(tx *store.Tx, daemon archive.DaemonRef, q *pb.InventoryQ
 		return r, err
 	}
 	return r, i.send(tx, daemon, &r, Query{AfterIndex: -1})
-}
-
-// validQuery applies the rules of archive 5.1.
-func validQuery(q *pb.InventoryQuery) error {
-	tree := q.GetScope() == pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE
-	n := len(q.GetResourceIds())
-	switch {
-	case q.GetScope() == 0 || pb.InventoryScope_name[int32(q.GetScope())] == "":
-		return fault.Field("scope", "is required")
-	case q.GetPurpose() == 0 || pb.InventoryPurpose_name[int32(q.GetPurpose())] == "":
-		return fault.Field("purpose", "is required")
-	case tree && n != 1:
-		return fault.Field("resource_ids", "a content tree is asked for exactly one resource, got %d", n)
-	case n > 1000:
-		return fault.Field("resource_ids", "at most 1000, got %d", n)
-	case q.GetFilter() != nil && q.GetScope() != pb.InventoryScope_INVENTORY_SCOPE_RESOURCES:
-		return fault.Field("filter", "only resources are filtered")
-	case q.GetPageSize() > 10_000:
-		return fault.Field("page_size", "at most 10000, got %d", q.GetPageSize())
-	case len(q.GetPageToken()) > 256:
-		return fault.Field("page_token", "at most 256 bytes, got %d", len(q.GetPageToken()))
-	case q.GetPageToken() != "" && q.GetPageSize() == 0:
-		return fault.Field("page_token", "only a single page, with page_size, begins at one")
-	case q.GetExpectedContentRevision() != "" && !tree:
-		return fault.Field("expected_content_revision", "only a content tree has one")
-	}
-	for _, id := range q.GetResourceIds() {
-		if len(id) < 1 || len(id) > 160 {
-			return fault.Field("resource_ids", "an ID has 1 to 160 bytes, got %d", len(id))
-		}
-	}
-	return nil
 }
 
 // send stores the query for the next page of the request; at says where it begins.

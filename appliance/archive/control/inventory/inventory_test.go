@@ -226,7 +226,12 @@ func TestStorageRoutesAndJobs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if jobs, err := r.inv.Jobs(ctx, res.RequestNo); err != nil || len(jobs) != 2 || jobs[1].GetJobId() != "2" {
+	var jobs []*pb.JobCursor
+	err = r.inv.Staged(ctx, res.RequestNo, func(c *pb.InventoryChunk) error {
+		jobs = append(jobs, c.GetJobs().GetEntries()...)
+		return nil
+	})
+	if err != nil || len(jobs) != 2 || jobs[1].GetJobId() != "2" {
 		t.Errorf("jobs: %v, %v", jobs, err)
 	}
 }

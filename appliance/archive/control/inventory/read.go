@@ -250,30 +250,6 @@ func (i *Inventory) Views(ctx context.Context, daemon uuid.UUID) ([]View, error)
 	return out, err
 }
 
-// Jobs reads the cursors that a complete ACTIVE_JOBS request found.
-func (i *Inventory) Jobs(ctx context.Context, requestNo int64) ([]*pb.JobCursor, error) {
-	var out []*pb.JobCursor
-	err := i.store.View(ctx, func(tx store.Reader) error {
-		return staged(tx, requestNo, func(c *pb.InventoryChunk) error {
-			out = append(out, c.GetJobs().GetEntries()...)
-			return nil
-		})
-	})
-	return out, err
-}
-
-// Routes reads the snapshots that a complete ROUTES request found.
-func (i *Inventory) Routes(ctx context.Context, requestNo int64) ([]*pb.RouteSnapshot, error) {
-	var out []*pb.RouteSnapshot
-	err := i.store.View(ctx, func(tx store.Reader) error {
-		return staged(tx, requestNo, func(c *pb.InventoryChunk) error {
-			out = append(out, c.GetRoutes().GetEntries()...)
-			return nil
-		})
-	})
-	return out, err
-}
-
 // Staged reads the chunks of a complete request whose answer has no rows of its own.
 func (i *Inventory) Staged(ctx context.Context, requestNo int64, fn func(*pb.InventoryChunk) error) error {
 	return i.store.View(ctx, func(tx store.Reader) error { return staged(tx, requestNo, fn) })

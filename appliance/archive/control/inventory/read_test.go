@@ -22,8 +22,6 @@ func TestQueryIsChecked(t *testing.T) {
 		"scope":                     {},
 		"resource_ids":              {Scope: pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE},
 		"filter":                    {Scope: pb.InventoryScope_INVENTORY_SCOPE_STORAGE, Filter: &pb.ResourceFilter{}},
-		"page_size":                 {Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES, PageSize: 10_001},
-		"page_token":                {Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES, PageToken: "x"},
 		"expected_content_revision": {Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES, ExpectedContentRevision: "x"},
 	} {
 		_, _, err := r.inv.Query(ctx, d.link.Daemon.ID, q, pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW)

@@ -11,7 +11,7 @@ import (
 	"signalbox/store"
 )
 
-const requestColumns = `request_no, id, daemon_no, scope, purpose, query, single, state, faults, restarts, first_query,
+const requestColumns = `request_no, id, daemon_no, scope, purpose, query, state, faults, restarts, first_query,
 	state_epoch, coalesce(revision, 0), entries, next_page, error, created_at, finished_at`
 
 func scanRequest(row *store.Row) (r Request, err error) {
@@ -20,7 +20,7 @@ func scanRequest(row *store.Row) (r Request, err error) {
 		epoch         uuid.NullUUID
 		revision      int64
 	)
-	if err := row.Scan(&r.No, &r.ID, &r.DaemonNo, &r.Scope, &r.Purpose, &query, &r.Single, &r.State, &r.Faults, &r.Restarts, &r.FirstQuery, &epoch,
+	if err := row.Scan(&r.No, &r.ID, &r.DaemonNo, &r.Scope, &r.Purpose, &query, &r.State, &r.Faults, &r.Restarts, &r.FirstQuery, &epoch,
 		&revision, &r.Entries, &r.NextPage, &detail, &r.CreatedAt, &r.FinishedAt); err != nil {
 		return r, err
 	}
@@ -70,8 +70,8 @@ func insertRequest(tx *store.Tx, r *Request) error {
 	if err != nil {
 		return err
 	}
-	res, err := tx.Exec(`INSERT INTO inventory_requests (id, daemon_no, scope, purpose, query, single, state, created_at)
-		VALUES (?, ?, ?, ?, ?, ?, ?, ?)`, r.ID, r.DaemonNo, int32(r.Scope), int32(r.Purpose), query, r.Single, string(r.State), r.CreatedAt)
+	res, err := tx.Exec(`INSERT INTO inventory_requests (id, daemon_no, scope, purpose, query, state, created_at)
+		VALUES (?, ?, ?, ?, ?, ?, ?)`, r.ID, r.DaemonNo, int32(r.Scope), int32(r.Purpose), query, string(r.State), r.CreatedAt)
 	r.No = res.LastInsertID()
 	return err
 }

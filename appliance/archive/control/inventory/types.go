@@ -24,7 +24,7 @@ const (
 	FirstChunk = 10 * time.Minute
 	// MaxEntries is the most entries of a view, over all its pages.
 	MaxEntries = MaxTreeFiles + 800_000
-	// DefaultPage is the page size of queries that do not name one. A page of resources is stored in one transaction.
+	// DefaultPage is that of resources. A page of them is stored in one transaction.
 	DefaultPage = 2000
 	// treePage asks for as much as one query may.
 	treePage = 10_000
@@ -57,8 +57,7 @@ type Request struct {
 	DaemonNo   int64
 	Scope      pb.InventoryScope
 	Purpose    pb.InventoryPurpose
-	Query      *pb.InventoryQuery // without query_id and the state of paging
-	Single     bool               // one page, not all of them
+	Query      *pb.InventoryQuery // without the state of paging
 	State      State
 	Faults     int
 	Restarts   int
@@ -74,9 +73,7 @@ type Request struct {
 
 // Full reports whether the request is for all resources of the daemon.
 func (r *Request) Full() bool {
-	q := r.Query
-	return r.Scope == pb.InventoryScope_INVENTORY_SCOPE_RESOURCES && !r.Single && q.GetFilter() == nil &&
-		len(q.GetResourceIds()) == 0 && q.GetPageToken() == ""
+	return r.Scope == pb.InventoryScope_INVENTORY_SCOPE_RESOURCES && r.Query.GetFilter() == nil && len(r.Query.GetResourceIds()) == 0
 }
 
 // Query is one page of a request on its way, as it is stored.
@@ -122,7 +119,6 @@ type Result struct {
 	Epoch     uuid.UUID // (Epoch, Revision) is the comparable pair (archive 5.4)
 	Revision  uint64
 	Entries   int64
-	NextPage  string // of a request for a single page
 	// FirstQuery tells the resources that the request saw: theirs is not below it.
 	FirstQuery int64
 }

@@ -95,6 +95,5 @@ func notWaitedFor(ctx context.Context) error {
 }
 
 func (r *Request) result() Result {
-	return Result{RequestNo: r.No, RequestID: r.ID, Epoch: r.Epoch, Revision: r.Revision, Entries: r.Entries, NextPage: r.NextPage,
-		FirstQuery: r.FirstQuery}
+	return Result{RequestNo: r.No, RequestID: r.ID, Epoch: r.Epoch, Revision: r.Revision, Entries: r.Entries, FirstQuery: r.FirstQuery}
 }
