@@ -100,17 +100,3 @@ func (s *snapshot) specialNote() (note string) {
 	}
 	return note
 }
-
-// entriesDigest is entries_sha256. Whatever an entry says of a file moves its ctime when it changes.
-func (s *snapshot) entriesDigest() string {
-	h := sha256.New()
-	h.Write([]byte("with xattrs")) // the server must not go on using a tree that 0.5.0 has listed without them
-	var b []byte
-	for f := range s.entries() {
-		b = append(append(b[:0], f.Path...), 0)
-		b = append(append(b, f.Extra().Reason...), 0)
-		b = append(b, f.Digest[:]...)
-		h.Write(content.AppendKey(b, f.Key()))
-	}
-	return hexSum(h)
-}

@@ -117,7 +117,7 @@ func (b *Backend) tree(ctx context.Context, s *snapshot) (*backend.Tree, error) 
 	h := tree.Header
 	h.BackendState, h.ShapeRevision, tree.HoldsOthers = s.res.state(s.Incomplete() == nil), s.shape(), s.res.holdsOthers()
 	if s.Meta == nil {
-		tree.State, h.EntriesSha256 = func(i int) hashcache.Key { return s.Files[i].Key() }, s.entriesDigest()
+		tree.State = func(i int) hashcache.Key { return s.Files[i].Key() }
 	}
 	h.SharedWith, err = b.sharedWith(ctx, s)
 	return tree, err
