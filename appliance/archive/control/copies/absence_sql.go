@@ -41,18 +41,24 @@ func selectAbsencesOf(tx store.Reader, daemonNo int64) ([]*absence, error) {
 	return queryAbsences(tx, `WHERE daemon_no = ?`, daemonNo)
 }
 
-// tracingDaemons are those that can be asked about their disks now.
-const tracingDaemons = `FROM daemons d WHERE online = 1 AND forgotten_at IS NULL`
+// selectOnline reads the daemons that can be asked now, and whose row d meets a condition.
+func selectOnline(tx store.Reader, condition string) ([]archive.DaemonRef, error) {
+	return store.All(tx, func(row *store.Row) (d archive.DaemonRef, err error) {
+		err = row.Scan(&d.No, &d.ID)
+		return d, err
+	}, `SELECT daemon_no, id `+sqlOnline+` AND `+condition)
+}
+
+const sqlOnline = `FROM daemons d WHERE online = 1 AND forgotten_at IS NULL`
 
 // selectDue takes them in random order, so that a limit starves none.
 func selectDue(tx store.Reader, daemon uuid.UUID, when due, limit int) ([]*absence, error) {
-	return queryAbsences(tx, `WHERE daemon_no = (SELECT daemon_no `+tracingDaemons+` AND id = ?) AND due = ? ORDER BY random() LIMIT ?`,
+	return queryAbsences(tx, `WHERE daemon_no = (SELECT daemon_no `+sqlOnline+` AND id = ?) AND due = ? ORDER BY random() LIMIT ?`,
 		daemon, int(when), limit)
 }
 
-func selectDaemonsToAsk(tx store.Reader) ([]uuid.UUID, error) {
-	return store.Column[uuid.UUID](tx, `SELECT id `+tracingDaemons+`
-		AND EXISTS (SELECT 1 FROM archive_absences a WHERE a.daemon_no = d.daemon_no AND a.due > 0)`)
+func selectDaemonsToAsk(tx store.Reader) ([]archive.DaemonRef, error) {
+	return selectOnline(tx, `EXISTS (SELECT 1 FROM archive_absences a WHERE a.daemon_no = d.daemon_no AND a.due > 0)`)
 }
 
 func selectDaemonID(tx store.Reader, daemonNo int64) (id uuid.UUID, err error) {

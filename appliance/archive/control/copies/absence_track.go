@@ -17,7 +17,6 @@ import (
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
-	"signalbox/appliance/kit/loop"
 	"signalbox/store"
 )
 
@@ -348,32 +347,7 @@ type absenceKey struct{}
 
 // RunTraces has daemons check their disks for absent copies until ctx ends.
 func (s *Service) RunTraces(ctx context.Context) error {
-	absences, daemons := s.o.Hub.Watch(absenceKey{}), s.o.Hub.Watch(archive.DaemonsKey{})
-	defer absences.Stop()
-	defer daemons.Stop()
-	retries := 0
-	loop.Loop{Clock: s.o.Clock, Hint: absences.C(), OtherHint: daemons.C(), Trouble: s.o.Trouble, Pause: time.Second, MaxPause: time.Minute,
-		Turn: func(ctx context.Context, hinted bool) (next time.Time, err error) {
-			if retries++; hinted {
-				retries = 0
-			}
-			var ids []uuid.UUID
-			if err := s.store.View(ctx, func(tx store.Reader) (err error) {
-				ids, err = selectDaemonsToAsk(tx)
-				return err
-			}); err != nil || len(ids) == 0 {
-				return next, err
-			}
-			failures := make([]error, len(ids))
-			var wg sync.WaitGroup
-			for i, id := range ids {
-				wg.Go(func() { failures[i] = s.trace(ctx, id, !hinted) })
-			}
-			resume := loop.Idle(s.o.Clock)
-			wg.Wait()
-			resume()
-			return s.o.Clock.Now().Add(askAgain.Delay(retries)), errors.Join(slices.DeleteFunc(failures, unanswered)...)
-		}}.Run(ctx)
+	s.keepAsking(ctx, absenceKey{}, selectDaemonsToAsk, func(d archive.DaemonRef, hinted bool) error { return s.trace(ctx, d.ID, !hinted) })
 	return nil
 }
 

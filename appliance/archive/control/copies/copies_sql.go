@@ -236,11 +236,7 @@ func selectOutdated(tx store.Reader, daemonNo int64, limit int) ([]change, error
 
 // selectBehind returns the daemons that are online and have something outdated.
 func selectBehind(tx store.Reader) ([]archive.DaemonRef, error) {
-	return store.All(tx, func(row *store.Row) (d archive.DaemonRef, err error) {
-		err = row.Scan(&d.No, &d.ID)
-		return d, err
-	}, `SELECT daemon_no, id FROM daemons d WHERE online = 1 AND forgotten_at IS NULL
-		AND EXISTS (SELECT 1 FROM archive_copies c WHERE c.daemon_no = d.daemon_no AND c.outdated > 0)`)
+	return selectOnline(tx, `EXISTS (SELECT 1 FROM archive_copies c WHERE c.daemon_no = d.daemon_no AND c.outdated > 0)`)
 }
 
 // jobCloses is how long after its VERIFY a job may still be removing its links.

@@ -50,10 +50,7 @@ func selectDueChecks(tx store.Reader, daemonNo int64) ([]evictedCheck, error) {
 
 // selectDaemonsToCheck reads the online ones that have due checks.
 func selectDaemonsToCheck(tx store.Reader) ([]archive.DaemonRef, error) {
-	return store.All(tx, func(row *store.Row) (d archive.DaemonRef, err error) {
-		err = row.Scan(&d.No, &d.ID)
-		return d, err
-	}, `SELECT daemon_no, id `+tracingDaemons+` AND daemon_no IN (SELECT k.daemon_no `+sqlChecks+` AND `+sqlDue+`)`)
+	return selectOnline(tx, `daemon_no IN (SELECT k.daemon_no `+sqlChecks+` AND `+sqlDue+`)`)
 }
 
 // selectWatchedChecks reads those that a policy reports on. It leaves out an eviction if one of its folders has been evicted from

@@ -2,6 +2,8 @@ package copies
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -55,8 +57,6 @@ type Service struct {
 	store store.Lane
 	o     Options
 
-	retries int // of Run, since it was last hinted
-
 	mu     sync.Mutex
 	recent *snapshot
 
@@ -109,45 +109,44 @@ func (s *Service) changed(tx *store.Tx) { tx.Hint(func() { s.o.Hub.Wake(outdated
 
 // Run keeps the inventory of changed copies current until ctx ends.
 func (s *Service) Run(ctx context.Context) error {
-	copies, daemons := s.o.Hub.Watch(outdatedKey{}), s.o.Hub.Watch(archive.DaemonsKey{})
-	defer copies.Stop()
-	defer daemons.Stop()
-	loop.Loop{Clock: s.o.Clock, Hint: copies.C(), OtherHint: daemons.C(), Turn: s.catchUp, Trouble: s.o.Trouble, Pause: time.Second,
-		MaxPause: time.Minute}.Run(ctx)
+	s.keepAsking(ctx, outdatedKey{}, selectBehind, func(d archive.DaemonRef, _ bool) error { return s.ask(ctx, d) })
 	return nil
 }
 
 // askAgain is the pause after a daemon could not answer. Each question has it list all its content.
 var askAgain = loop.Backoff{Initial: time.Second, Cap: 5 * time.Minute}
 
-// catchUp asks each daemon one question at a time, so that previews keep their places in its queue.
-func (s *Service) catchUp(ctx context.Context, hinted bool) (next time.Time, err error) {
-	if s.retries++; hinted {
-		s.retries = 0
-	}
-	var behind []archive.DaemonRef
-	if err := s.store.View(ctx, func(tx store.Reader) (err error) {
-		behind, err = selectBehind(tx)
-		return err
-	}); err != nil {
-		return next, err
-	}
-	failures := make([]error, len(behind))
-	var wg sync.WaitGroup
-	for i, d := range behind {
-		wg.Go(func() { failures[i] = s.ask(ctx, d) })
-	}
-	resume := loop.Idle(s.o.Clock)
-	wg.Wait()
-	resume()
-	for _, failure := range failures {
-		if unanswered(failure) {
-			next = s.o.Clock.Now().Add(askAgain.Delay(s.retries))
-		} else if failure != nil {
-			err = failure
+// keepAsking asks the due daemons whenever the key is woken, and at growing intervals while some stay due. Each gets one question at
+// a time, so that previews keep their places in its queue.
+func (s *Service) keepAsking(ctx context.Context, key any, selectDue func(store.Reader) ([]archive.DaemonRef, error),
+	ask func(d archive.DaemonRef, hinted bool) error) {
+	hints, daemons := s.o.Hub.Watch(key), s.o.Hub.Watch(archive.DaemonsKey{})
+	defer hints.Stop()
+	defer daemons.Stop()
+	retries := 0
+	turn := func(ctx context.Context, hinted bool) (next time.Time, err error) {
+		if retries++; hinted {
+			retries = 0
 		}
+		var due []archive.DaemonRef
+		if err := s.store.View(ctx, func(tx store.Reader) (err error) {
+			due, err = selectDue(tx)
+			return err
+		}); err != nil || len(due) == 0 {
+			return next, err
+		}
+		failures := make([]error, len(due))
+		var wg sync.WaitGroup
+		for i, d := range due {
+			wg.Go(func() { failures[i] = ask(d, hinted) })
+		}
+		resume := loop.Idle(s.o.Clock)
+		wg.Wait()
+		resume()
+		return s.o.Clock.Now().Add(askAgain.Delay(retries)), errors.Join(slices.DeleteFunc(failures, unanswered)...)
 	}
-	return next, err
+	loop.Loop{Clock: s.o.Clock, Hint: hints.C(), OtherHint: daemons.C(), Turn: turn, Trouble: s.o.Trouble, Pause: time.Second,
+		MaxPause: time.Minute}.Run(ctx)
 }
 
 func (s *Service) ask(ctx context.Context, d archive.DaemonRef) error {
