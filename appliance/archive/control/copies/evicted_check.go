@@ -152,7 +152,7 @@ func (c *comparer) dueChecks(ctx context.Context, d archive.DaemonRef) (checks [
 			}
 			checks = append(checks, k)
 		}
-		folders, err = selectFolders(tx, `r.daemon_no = ? ORDER BY r.changed_query DESC`, d.No)
+		folders, err = selectFoldersOf(tx, d.No)
 		return err
 	})
 	return checks, folders, hashing, err

@@ -111,3 +111,12 @@ func DismissReported(tx *store.Tx, policyNo int64, key string) error {
 	return exec(tx, `UPDATE archive_evicted_checks SET dismissed = missing
 		WHERE job_no IN (SELECT job_no FROM archive_given_up WHERE batch_no = ? AND ? IN ('', content))`, policyNo, key)
 }
+
+func selectWatchedLosses(tx store.Reader) ([]evictedCheck, error) {
+	return queryEvictedChecks(tx, sqlWatched+` AND length(k.missing) > 0`)
+}
+
+// selectFoldersOf reads those of a daemon, the last changed first.
+func selectFoldersOf(tx store.Reader, daemonNo int64) ([]*listedFolder, error) {
+	return selectFolders(tx, `r.daemon_no = ? ORDER BY r.changed_query DESC`, daemonNo)
+}

@@ -52,7 +52,7 @@ func WatchedEvictions(tx store.Reader) (map[int64]Whereabouts, error) {
 // markLostEvictions makes a folder incomplete that lacks files of a policy's eviction, however well its copies agree, unless another
 // copy has them all.
 func markLostEvictions(tx store.Reader, list []*Content, now time.Time) error {
-	checks, err := queryEvictedChecks(tx, sqlWatched+` AND length(k.missing) > 0`)
+	checks, err := selectWatchedLosses(tx)
 	worstFirst := Verdicts()
 	for _, e := range checks {
 		key, err := selectEvictedKey(tx, e.jobNo)
