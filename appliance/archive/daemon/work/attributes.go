@@ -91,12 +91,6 @@ func modeOf(st beneath.Stat) fs.FileMode { return st.Mode.Perm() | st.Special }
 
 func isLink(st beneath.Stat) bool { return st.Mode&fs.ModeSymlink != 0 }
 
-// dressed reports that dress would change neither mode nor owner.
-func (w *Worker) dressed(st beneath.Stat, source *pb.Ownership) bool {
-	uid, gid := w.ownerFor(st, source)
-	return st.UID == uid && st.GID == gid && modeOf(st) == w.modeFor(st, source)
-}
-
 // dress gives a file, link or directory its owner, mode, extended attributes and time, as far as the daemon and the file system can,
 // and describes it. source and mtime are nil where they are not known. The caller makes sure that the inode is nobody else's.
 func (w *Worker) dress(r *beneath.Root, name string, source *pb.Ownership, mtime *timestamppb.Timestamp) (beneath.Stat, error) {

@@ -78,7 +78,7 @@ func (m *build) one(ctx context.Context, f *target) error {
 		return m.place(ctx, f, from, payload, copying(methods))
 	}
 	source := f.file.GetOwnership()
-	dressed, err := m.w.dressedFully(from, payload, st, source)
+	dressed, err := m.w.dressed(from, payload, st, source)
 	if err != nil {
 		return err
 	}

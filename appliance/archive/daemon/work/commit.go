@@ -164,10 +164,7 @@ func (w *Worker) hasOwnNames(ctx context.Context, resource string) error {
 // pieces that were dropped, or files that are not selected where it cannot leave them out. It is asked before the
 // record: afterwards the job could neither go on nor back.
 func (w *Worker) mayStart(job *daemon.Job, tree *backend.Tree) error {
-	want, err := requestedSet(job)
-	if err != nil {
-		return err
-	}
+	want := requestedSet(job)
 	const remedy = "; create the job again with the activation LEAVE_STOPPED"
 	for i := range tree.Files.Len() {
 		f := tree.Files.Entry(i)

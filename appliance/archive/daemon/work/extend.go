@@ -170,10 +170,7 @@ func (w *Worker) extendSelection(ctx context.Context, job *daemon.Job, resource 
 	if !extends(job) {
 		return "", nil
 	}
-	want, err := requestedSet(job)
-	if err != nil {
-		return "", err
-	}
+	want := requestedSet(job)
 	if err := w.o.Backend.Select(ctx, resource, want); err != nil {
 		return "", err
 	}

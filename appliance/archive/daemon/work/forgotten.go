@@ -70,6 +70,6 @@ func (w *Worker) addAgain(ctx context.Context, job *daemon.Job) error {
 	if err := w.reclaim(ctx, job, true); err != nil { // the process may have ended before dropForgotten did that
 		return err
 	}
-	_, err = w.register(ctx, job, addition(job, got.Manifest, got.Metainfo), got.Torrent)
+	_, err = w.register(ctx, job, addition(job, got.Manifest, got.Metainfo))
 	return err
 }

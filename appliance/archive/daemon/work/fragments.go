@@ -28,14 +28,14 @@ type edges struct {
 	list      []torrent.Edge
 }
 
-func edgesOf(job *daemon.Job, meta *torrent.Metainfo) (edges, error) {
-	want, err := requestedSet(job)
-	if err != nil || meta == nil {
-		return edges{}, err
-	}
+// edgesOf finds none if meta is nil.
+func edgesOf(job *daemon.Job, meta *torrent.Metainfo) edges {
+	want := requestedSet(job)
 	e := edges{meta: meta, requested: func(i int) bool { return want.Contains(uint32(i)) }}
-	e.list = meta.Edges(e.requested)
-	return e, nil
+	if meta != nil {
+		e.list = meta.Edges(e.requested)
+	}
+	return e
 }
 
 func explodes(job *daemon.Job) bool {
@@ -142,12 +142,9 @@ func (e edges) each(ctx context.Context, l lying, code pb.ErrorCode, fn func(tor
 
 // fragments adds them to the job directory.
 func (s *staging) fragments(ctx context.Context, meta *torrent.Metainfo) error {
-	if !explodes(s.job) {
+	e := edgesOf(s.job, meta)
+	if !explodes(s.job) || len(e.list) == 0 {
 		return nil
-	}
-	e, err := edgesOf(s.job, meta)
-	if err != nil || len(e.list) == 0 {
-		return err
 	}
 	f, err := s.root.Create(layout.OnDisk(s.root, s.dir, layout.Fragments), 0o600)
 	if err != nil {
@@ -175,11 +172,11 @@ func (s *staging) fragments(ctx context.Context, meta *torrent.Metainfo) error {
 // proveEdges completes a reading, which passes over the pieces that need fragments. It is for jobs that rest on them: those that
 // brought the fragments, and evictions.
 func (w *Worker) proveEdges(ctx context.Context, job *daemon.Job, meta *torrent.Metainfo, l lying, code pb.ErrorCode, r *verify.Result) error {
-	e, err := edgesOf(job, meta)
-	if err != nil || len(e.list) == 0 {
-		return err
+	e := edgesOf(job, meta)
+	if len(e.list) == 0 {
+		return nil
 	}
-	err = e.each(ctx, l, code, func(edge torrent.Edge, piece []byte) error {
+	err := e.each(ctx, l, code, func(edge torrent.Edge, piece []byte) error {
 		r.Pieces[edge.Piece] = torrent.Good
 		r.BytesRead += int64(len(piece))
 		r.PiecesSkipped--

@@ -82,10 +82,7 @@ func (w *Worker) repairInPlace(ctx context.Context, t *daemon.Task) error {
 }
 
 func (w *Worker) inPlaceFiles(ctx context.Context, job *daemon.Job) (files []*inPlace, err error) {
-	chosen, err := archive.ReadIndexSet("tree.refresh.in_place", refreshOf(job).GetInPlace())
-	if err != nil {
-		return nil, err
-	}
+	chosen := indices(refreshOf(job).GetInPlace())
 	root, _, err := w.contentRoot(job)
 	if err != nil {
 		return nil, err

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
@@ -18,13 +17,8 @@ func pinName(job *daemon.Job, e daemon.JournalEntry) string {
 
 // renameOrPin renames a file with hard links into the trash if it is to be repaired in place, or pins it if the pool refuses.
 func (m *build) renameOrPin(ctx context.Context, e daemon.JournalEntry, st beneath.Stat) (renamed bool, err error) {
-	plan := refreshOf(m.job).GetInPlace()
-	if plan == nil || st.Nlink < 2 {
+	if st.Nlink < 2 || !indices(refreshOf(m.job).GetInPlace()).Contains(uint32(e.Index)) {
 		return false, nil
-	}
-	chosen, err := archive.ReadIndexSet("tree.refresh.in_place", plan)
-	if err != nil || !chosen.Contains(uint32(e.Index)) {
-		return false, err
 	}
 	if err := m.to.RenameNoReplace(e.Name, m.to, e.TempName); !beneath.IsCrossDevice(err) {
 		return err == nil, err

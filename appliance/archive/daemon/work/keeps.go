@@ -29,9 +29,9 @@ func (w *Worker) markKept(ctx context.Context, job *daemon.Job, tree *backend.Tr
 	if err != nil {
 		return err
 	}
-	place, err := firstFile(job, tree)
-	if err != nil || place == "" {
-		return err
+	place := firstFile(job, tree)
+	if place == "" {
+		return nil
 	}
 	if err := w.writeKept(ctx, job, root.Inside(), tree.Location.RootID, place); err != nil {
 		return fmt.Errorf("the remaining copy cannot be marked, so nothing is evicted: %w", err)
@@ -68,20 +68,17 @@ func (w *Worker) writeKept(ctx context.Context, job *daemon.Job, root *beneath.R
 
 // firstFile is where the first file of the job's content is on the disk. Without a torrent the job's indices are the
 // source's, and may mean none of the copy's files; any name of the copy does then.
-func firstFile(job *daemon.Job, tree *backend.Tree) (string, error) {
-	want, err := requestedSet(job)
-	if err != nil {
-		return "", err
-	}
+func firstFile(job *daemon.Job, tree *backend.Tree) string {
+	want := requestedSet(job)
 	for i := range tree.Files.Len() {
 		if f := tree.Files.Entry(i); want.Contains(f.GetIndex()) && f.GetKind() == pb.FileKind_FILE_KIND_REGULAR {
-			return tree.Files.DiskPath(i), nil
+			return tree.Files.DiskPath(i)
 		}
 	}
 	if tree.Header.GetMetainfoAvailable() || tree.Files.Len() == 0 {
-		return "", nil
+		return ""
 	}
-	return tree.Files.DiskPath(0), nil
+	return tree.Files.DiskPath(0)
 }
 
 // notKept refuses to give up the files when they are the copy that stays. The target's root may be the source's own, lie in

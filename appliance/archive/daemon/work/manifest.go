@@ -8,7 +8,6 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/layout"
 	"signalbox/appliance/archive/files/pathrule"
@@ -17,14 +16,8 @@ import (
 // describe begins the manifest.
 func (s *staging) describe(ctx context.Context) error {
 	def := s.job.Definition
-	requested, err := requestedSet(s.job)
-	if err != nil {
-		return err
-	}
-	present, err := archive.ReadIndexSet("baseline.present", def.GetBaseline().GetPresent())
-	if err != nil {
-		return err
-	}
+	requested := requestedSet(s.job)
+	present := indices(def.GetBaseline().GetPresent())
 	about, err := s.w.o.Backend.Describe(ctx)
 	if err != nil {
 		return err
@@ -121,7 +114,7 @@ func (s *staging) directories() (list []*pb.ManifestDirectory, err error) {
 	fits := func(dir string) bool {
 		return profile == nil || pathrule.CheckTarget(dir, 0, profile) == nil && !taken[pathrule.Fold(dir, profile)]
 	}
-	ignored, _ := archive.ReadIndexSet("ignored_directories", plan.GetIgnoredDirectories()) // checked with the definition
+	ignored := indices(plan.GetIgnoredDirectories())
 	listed := map[string]bool{".": true}
 	for i := range s.tree.Others.Len() {
 		d := s.tree.Others.Entry(i)

@@ -107,10 +107,7 @@ func (w *Worker) openBuild(ctx context.Context, t *daemon.Task) (*build, error) 
 		return nil, err
 	}
 	m.manifest = m.from.Manifest
-	want, err := requestedSet(t.Job)
-	if err != nil {
-		return nil, err
-	}
+	want := requestedSet(t.Job)
 	if m.final, err = w.finalNames(ctx, t.Job, m.manifest, m.from.Torrent); err != nil {
 		return nil, err
 	}
@@ -161,10 +158,7 @@ func (m *build) covered(meta *torrent.Metainfo) error {
 	if meta == nil || explodes(m.job) {
 		return nil
 	}
-	want, err := requestedSet(m.job)
-	if err != nil {
-		return err
-	}
+	want := requestedSet(m.job)
 	gaps := torrent.Coverage(meta.Spans(func(i int) bool { return want.Contains(uint32(i)) }), nil)
 	m.dropped = len(gaps) > 0
 	if !m.dropped || m.job.Definition.GetPolicies().GetPartfileMode() == pb.PartfileMode_PARTFILE_MODE_DROP {
@@ -258,7 +252,7 @@ func (m *build) identical(ctx context.Context, f *target, st beneath.Stat) error
 		return conflict("and is not a regular file")
 	case f.synthesized() && len(f.fragments) > 0:
 		return nil // never written to: VERIFY finds out whether it has the fragments
-	case f.synthesized() && uint64(st.Size) == f.file.GetLogicalBytes() && zeros(m.to, f.final):
+	case f.synthesized() && uint64(st.Size) == f.file.GetLogicalBytes() && zeros(ctx, m.to, f.final):
 		return nil
 	case uint64(st.Size) != f.file.GetLogicalBytes() || want == nil:
 		return conflict("with other content")
@@ -375,10 +369,7 @@ func (w *Worker) adopt(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, e
 	}
 	e := &pb.MaterializeEvidence{Methods: map[string]uint32{}}
 	p := newProvenance()
-	want, err := requestedSet(t.Job)
-	if err != nil {
-		return nil, err
-	}
+	want := requestedSet(t.Job)
 	for i := range tree.Files.Len() {
 		f := tree.Files.Entry(i)
 		if !want.Contains(f.GetIndex()) {

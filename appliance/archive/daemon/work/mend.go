@@ -82,32 +82,19 @@ func (w *Worker) committed(ctx context.Context, job *daemon.Job, tree *backend.T
 		return w.committedUndo(ctx, job, tree)
 	}
 	if job.Definition.GetOperation() == pb.JobOperation_JOB_OPERATION_ADOPT {
-		want, err := requestedSet(job)
-		if err != nil {
-			return err
-		}
+		want := requestedSet(job)
 		return w.o.Committed(ctx, tree, func(i int) (string, bool) {
 			return "", !tree.Header.GetMetainfoAvailable() || want.Contains(tree.Files.Entry(i).GetIndex())
 		})
 	}
-	digests, err := published(ctx, job)
+	known, err := load(ctx, job, pb.JobStep_JOB_STEP_MATERIALIZE)
 	if err != nil {
 		return err
 	}
 	return w.o.Committed(ctx, tree, func(i int) (string, bool) {
-		digest, read := digests[tree.Files.DiskPath(i)]
-		return digest, read
-	})
-}
-
-// published returns, by name, the digests of the files that MATERIALIZE has made or found.
-func published(ctx context.Context, job *daemon.Job) (map[string]string, error) {
-	digests := map[string]string{}
-	err := job.Journal.List(ctx, func(e daemon.JournalEntry) bool {
-		if e.Index != thing && e.State == daemon.Published {
-			digests[e.Name] = e.SHA256
+		if e := known[tree.Files.DiskPath(i)]; e.Index != thing && e.State == daemon.Published {
+			return e.SHA256, true
 		}
-		return true
-	}, pb.JobStep_JOB_STEP_MATERIALIZE)
-	return digests, err
+		return "", false
+	})
 }

@@ -5,6 +5,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
+	"signalbox/appliance/archive/files/verify"
 )
 
 // meter counts what a step has done and reports it. It belongs to one goroutine.
@@ -32,9 +33,6 @@ func newMeter(t *daemon.Task, files int, total, data uint64) *meter {
 	return m
 }
 
-// counting is a meter for work that counts for itself: see at. It reports nothing before that.
-func counting(t *daemon.Task) *meter { return &meter{t: t} }
-
 // within says how far the file at work is: logical bytes, and bytes of data.
 func (m *meter) within(logical, data int64) {
 	m.logical.inside, m.data.inside = uint64(max(0, logical)), uint64(max(0, data))
@@ -50,11 +48,14 @@ func (m *meter) file(bytes, data uint64) {
 	m.report(m.filesDone == m.files)
 }
 
-// at sets the counters of a step that counts for itself.
-func (m *meter) at(done, total int64, files, allFiles int) {
-	m.logical = counter{total: uint64(max(0, total)), done: uint64(max(0, done))}
-	m.filesDone, m.files = uint32(files), uint32(allFiles)
-	m.report(done == total)
+// following reports the progress of a reading, which counts for itself.
+func following(t *daemon.Task) func(verify.Progress) {
+	m := &meter{t: t}
+	return func(p verify.Progress) {
+		m.logical = counter{total: uint64(max(0, p.TotalBytes)), done: uint64(max(0, p.Bytes))}
+		m.filesDone, m.files = uint32(p.Files), uint32(p.TotalFiles)
+		m.report(p.Bytes == p.TotalBytes)
+	}
 }
 
 func (m *meter) report(now bool) {

@@ -29,10 +29,7 @@ func (w *Worker) finalNames(ctx context.Context, job *daemon.Job, m *pb.Transfer
 		if err != nil {
 			return nil, err
 		}
-		want, err := requestedSet(job)
-		if err != nil {
-			return nil, err
-		}
+		want := requestedSet(job)
 		for i := 0; tree.FinalPath != nil && i < tree.Files.Len(); i++ {
 			f := tree.Files.Entry(i)
 			rename(f.GetPath(), tree.FinalPath(i))

@@ -24,10 +24,7 @@ func (w *Worker) asPlanned(ctx context.Context, job *daemon.Job, tree *backend.T
 		return refuse(unsafe, fmt.Sprintf("the torrent client has moved the torrent to root %s, directory %q", at.RootID, at.Dir),
 			"root_id", at.RootID, "path", at.Dir)
 	}
-	want, err := requestedSet(job)
-	if err != nil {
-		return err
-	}
+	want := requestedSet(job)
 	for i := range tree.Files.Len() {
 		f, problem := tree.Files.Entry(i), ""
 		switch requested := want.Contains(f.GetIndex()); {

@@ -55,10 +55,7 @@ func (s *staging) noteSent(ctx context.Context) error {
 	if s.w.o.Readings == nil || !s.tree.Header.GetMetainfoAvailable() && !s.sendsFolder() {
 		return nil
 	}
-	want, err := requestedSet(s.job)
-	if err != nil {
-		return err
-	}
+	want := requestedSet(s.job)
 	if s.sendsFolder() {
 		return s.w.o.Readings.StagedFolder(ctx, s.tree, want.Contains)
 	}
@@ -104,13 +101,10 @@ func (w *Worker) followSourceLinks(ctx context.Context, job *daemon.Job) error {
 	if err != nil || !strings.Contains(carried.GetTransfer().GetCarrierDetail(), methodName(pb.MaterializeMethod_MATERIALIZE_METHOD_HARDLINK)) {
 		return err
 	}
-	var linked []daemon.JournalEntry
-	if err := job.Journal.List(ctx, func(e daemon.JournalEntry) bool {
-		if e.State == daemon.Published && e.Method == pb.MaterializeMethod_MATERIALIZE_METHOD_HARDLINK {
-			linked = append(linked, e)
-		}
-		return true
-	}, pb.JobStep_JOB_STEP_MATERIALIZE); err != nil || len(linked) == 0 || !w.awaitSource(ctx, job) {
+	linked, err := journaled(ctx, job, func(e daemon.JournalEntry) bool {
+		return e.State == daemon.Published && e.Method == pb.MaterializeMethod_MATERIALIZE_METHOD_HARDLINK
+	}, pb.JobStep_JOB_STEP_MATERIALIZE)
+	if err != nil || len(linked) == 0 || !w.awaitSource(ctx, job) {
 		return err
 	}
 	for some := range slices.Chunk(linked, hashcache.MaxBatch) {

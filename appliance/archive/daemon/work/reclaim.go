@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/disk"
@@ -32,19 +31,13 @@ func (w *Worker) restartAdd(ctx context.Context, job *daemon.Job) error {
 	if err != nil || !ok || about.AsideDir == "" {
 		return err
 	}
-	list, err := backend.Find(ctx, w.o.Backend, backend.Wanted{Identity: job.Definition.GetSource().GetIdentity()})
-	if err != nil {
+	switch r, err := w.ownContent(ctx, job); {
+	case err != nil:
 		return err
-	}
-	d := job.Definition.GetDestination()
-	for _, r := range list.Resources {
-		if !archive.IdentityMatch(r.GetResource().GetIdentity(), job.Definition.GetSource().GetIdentity()) {
-			continue
-		}
-		if s := r.GetBackendState(); s == pb.BackendState_BACKEND_STATE_SEEDING || s == pb.BackendState_BACKEND_STATE_DOWNLOADING ||
-			r.GetContentRootId() != d.GetContentRootId() || r.GetRelativeDir() != d.GetRelativeDir() {
-			return nil // a user has started or moved it; AddStopped decides
-		}
+	case r == nil:
+	case atWork(r) || !atDestination(job, r):
+		return nil // a user has started or moved it; AddStopped decides
+	default:
 		if _, err := client.UndoAdd(ctx, r.GetResource().GetResourceId(), job.ID.String()); err != nil {
 			return err
 		}

@@ -192,3 +192,14 @@ func digestOf(text string) *[sha256.Size]byte {
 	}
 	return &d
 }
+
+// journaled lists those entries of some steps for which keep is true, in the journal's order.
+func journaled(ctx context.Context, job *daemon.Job, keep func(daemon.JournalEntry) bool, steps ...pb.JobStep) (list []daemon.JournalEntry, err error) {
+	err = job.Journal.List(ctx, func(e daemon.JournalEntry) bool {
+		if keep(e) {
+			list = append(list, e)
+		}
+		return true
+	}, steps...)
+	return list, err
+}

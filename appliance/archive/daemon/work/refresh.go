@@ -7,7 +7,6 @@ import (
 	"path"
 	"slices"
 
-	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/daemon"
@@ -76,10 +75,7 @@ func (m *build) openRefresh(ctx context.Context) error {
 	if refreshOf(m.job) == nil {
 		return nil
 	}
-	retired, err := archive.ReadIndexSet("tree.refresh.retired", refreshOf(m.job).GetRetired())
-	if err != nil {
-		return err
-	}
+	retired := indices(refreshOf(m.job).GetRetired())
 	tree, err := m.earlierCopy(ctx)
 	if err != nil {
 		return err

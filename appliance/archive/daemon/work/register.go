@@ -2,6 +2,7 @@ package work
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"signalbox/appliance/archive"
@@ -11,7 +12,6 @@ import (
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/layout"
-	"signalbox/appliance/archive/files/torrent"
 )
 
 // resourceEntry is the name of the journal entry about the content in the target's backend, from VERIFY on: an intent
@@ -43,7 +43,7 @@ func addition(job *daemon.Job, m *pb.TransferManifest, metainfo []byte) backend.
 }
 
 // register has the backend hold the content, stopped, and remembers under which name.
-func (w *Worker) register(ctx context.Context, job *daemon.Job, a backend.Addition, meta *torrent.Metainfo) (string, error) {
+func (w *Worker) register(ctx context.Context, job *daemon.Job, a backend.Addition) (string, error) {
 	if extends(job) { // The backend has it, and COMMIT selects the new files.
 		id := refreshOf(job).GetResourceId()
 		return id, job.Journal.Put(ctx, daemon.JournalEntry{Step: pb.JobStep_JOB_STEP_VERIFY, Index: thing, RootID: a.Location.RootID,
@@ -56,11 +56,11 @@ func (w *Worker) register(ctx context.Context, job *daemon.Job, a backend.Additi
 	if !known || e.State == daemon.RolledBack {
 		e = daemon.JournalEntry{Step: pb.JobStep_JOB_STEP_VERIFY, Index: thing, RootID: a.Location.RootID, Name: resourceEntry,
 			State: daemon.Intent, Method: newHere}
-		id, err := w.holding(ctx, a, meta)
+		had, err := w.ownContent(ctx, job)
 		if err != nil {
 			return "", err
 		}
-		if id != "" {
+		if had != nil {
 			e.Method = hadBefore
 		}
 		if err := job.Journal.Put(ctx, e); err != nil {
@@ -77,33 +77,44 @@ func (w *Worker) register(ctx context.Context, job *daemon.Job, a backend.Additi
 	return id, job.Journal.Put(context.WithoutCancel(ctx), e) // a rollback must know that the entry is the job's
 }
 
-// holding returns the ID under which the backend holds the torrent, or a folder at the same place; "" if it does not.
-func (w *Worker) holding(ctx context.Context, a backend.Addition, meta *torrent.Metainfo) (string, error) {
-	wanted := backend.Wanted{Text: torrent.DisplayName(a.Name)}
-	if meta != nil {
-		wanted = backend.Wanted{Identity: meta.Identity()}
-	}
+// findResource returns the first resource of the backend that is wanted and matches; nil if there is none.
+func (w *Worker) findResource(ctx context.Context, wanted backend.Wanted, match func(*pb.ResourceSummary) bool) (*pb.ResourceSummary, error) {
 	list, err := backend.Find(ctx, w.o.Backend, wanted)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	for _, r := range list.Resources {
+	if i := slices.IndexFunc(list.Resources, match); i >= 0 {
+		return list.Resources[i], nil
+	}
+	return nil, nil
+}
+
+func (w *Worker) heldAs(ctx context.Context, id string) (*pb.ResourceSummary, error) {
+	return w.findResource(ctx, backend.Wanted{IDs: []string{id}}, func(r *pb.ResourceSummary) bool { return r.GetResource().GetResourceId() == id })
+}
+
+// ownContent returns the job's torrent wherever the backend has it, or a folder of its name at the destination.
+func (w *Worker) ownContent(ctx context.Context, job *daemon.Job) (*pb.ResourceSummary, error) {
+	identity := job.Definition.GetSource().GetIdentity()
+	if !isFolder(job) {
+		hashes := &pb.ResourceIdentity{InfohashV1: identity.GetInfohashV1(), InfohashV2: identity.GetInfohashV2()}
+		return w.findResource(ctx, backend.Wanted{Identity: hashes}, func(r *pb.ResourceSummary) bool {
+			return archive.IdentityMatch(r.GetResource().GetIdentity(), hashes)
+		})
+	}
+	return w.findResource(ctx, backend.Wanted{Text: identity.GetDisplayName()}, func(r *pb.ResourceSummary) bool {
 		id := r.GetResource().GetIdentity()
-		if meta == nil {
-			if id.GetInfohashV1()+id.GetInfohashV2() == "" && r.GetContentRootId() == a.Location.RootID &&
-				r.GetRelativeDir() == a.Location.Dir && id.GetDisplayName() == torrent.DisplayName(a.Name) {
-				return r.GetResource().GetResourceId(), nil
-			}
-			continue
-		}
-		if v1 := meta.V1Hex(); v1 != "" && v1 == id.GetInfohashV1() {
-			return r.GetResource().GetResourceId(), nil
-		}
-		if v2 := meta.V2Hex(); v2 != "" && v2 == id.GetInfohashV2() {
-			return r.GetResource().GetResourceId(), nil
-		}
-	}
-	return "", nil
+		return id.GetInfohashV1()+id.GetInfohashV2() == "" && atDestination(job, r) && id.GetDisplayName() == identity.GetDisplayName()
+	})
+}
+
+func atDestination(job *daemon.Job, r *pb.ResourceSummary) bool {
+	d := job.Definition.GetDestination()
+	return r.GetContentRootId() == d.GetContentRootId() && r.GetRelativeDir() == d.GetRelativeDir()
+}
+
+func atWork(r *pb.ResourceSummary) bool {
+	return r.GetBackendState() == pb.BackendState_BACKEND_STATE_SEEDING || r.GetBackendState() == pb.BackendState_BACKEND_STATE_DOWNLOADING
 }
 
 // unregister has the backend forget what an uncommitted job has registered. The backend's own files of the entry are the
@@ -144,20 +155,14 @@ func (w *Worker) unregister(ctx context.Context, job *daemon.Job) error {
 // also named if the client does not list it: it may yet, and the backend has a note of the addition, by which it would later take
 // anybody's torrent for half added.
 func (w *Worker) inClient(ctx context.Context, job *daemon.Job) (string, error) {
-	list, err := backend.Find(ctx, w.o.Backend, backend.Wanted{Identity: job.Definition.GetSource().GetIdentity()})
-	if err != nil {
+	r, err := w.ownContent(ctx, job)
+	switch {
+	case err != nil, r != nil && !atDestination(job, r):
 		return "", err
-	}
-	d, identity := job.Definition.GetDestination(), job.Definition.GetSource().GetIdentity()
-	for _, r := range list.Resources {
-		if !archive.IdentityMatch(r.GetResource().GetIdentity(), identity) {
-			continue
-		}
-		if r.GetContentRootId() != d.GetContentRootId() || r.GetRelativeDir() != d.GetRelativeDir() {
-			return "", nil
-		}
+	case r != nil:
 		return r.GetResource().GetResourceId(), nil
 	}
+	identity := job.Definition.GetSource().GetIdentity()
 	return disk.TorrentID(identity.GetInfohashV1(), identity.GetInfohashV2()), nil
 }
 
@@ -221,19 +226,9 @@ func (w *Worker) notStarted(ctx context.Context, job *daemon.Job) error {
 	if err != nil || !known || e.State != daemon.Published || e.Method != newHere {
 		return err
 	}
-	list, err := backend.Find(ctx, w.o.Backend, backend.Wanted{IDs: []string{string(e.Detail)}})
-	if err != nil {
+	if r, err := w.heldAs(ctx, string(e.Detail)); !atWork(r) {
 		return err
 	}
-	for _, r := range list.Resources {
-		if r.GetResource().GetResourceId() != string(e.Detail) {
-			continue
-		}
-		switch r.GetBackendState() {
-		case pb.BackendState_BACKEND_STATE_SEEDING, pb.BackendState_BACKEND_STATE_DOWNLOADING:
-			return held(pb.ErrorCode_ERROR_CODE_STATE_LOST, "the content is active in the backend, and this daemon has no record of starting it",
-				"resource_id", string(e.Detail))
-		}
-	}
-	return nil
+	return held(pb.ErrorCode_ERROR_CODE_STATE_LOST, "the content is active in the backend, and this daemon has no record of starting it",
+		"resource_id", string(e.Detail))
 }

@@ -76,14 +76,7 @@ func (w *Worker) release(ctx context.Context, t *daemon.Task) (*pb.StepEvidence,
 
 // recorded lists the files that a RELEASE past its record moves: the backend may have forgotten the resource already.
 func recorded(ctx context.Context, job *daemon.Job) ([]daemon.JournalEntry, error) {
-	var files []daemon.JournalEntry
-	err := job.Journal.List(ctx, func(e daemon.JournalEntry) bool {
-		if e.Index != thing {
-			files = append(files, e)
-		}
-		return true
-	}, pb.JobStep_JOB_STEP_RELEASE)
-	return files, err
+	return journaled(ctx, job, func(e daemon.JournalEntry) bool { return e.Index != thing }, pb.JobStep_JOB_STEP_RELEASE)
 }
 
 // mayRelease checks that the content is what was verified elsewhere and that nothing else uses it (archive 9
@@ -246,14 +239,8 @@ func (w *Worker) begun(ctx context.Context, t *daemon.Task) (int64, error) {
 // toRelease lists what is to be moved. Names that the files have elsewhere, in a library for one, stay and are counted, or
 // stop the step when the job does not allow them. The journal keeps the count in Detail.
 func toRelease(job *daemon.Job, r *beneath.Root, tree *backend.Tree, g group) ([]daemon.JournalEntry, error) {
-	want, err := requestedSet(job)
-	if err != nil {
-		return nil, err
-	}
-	inside, err := archive.ReadIndexSet("linked_inside", g.message.GetLinkedInside())
-	if err != nil {
-		return nil, err
-	}
+	want := requestedSet(job)
+	inside := indices(g.message.GetLinkedInside())
 	files := make([]daemon.JournalEntry, 0, min(want.Count(), uint64(tree.Files.Len())))
 	var links []uint32           // of each file, all names of its inode
 	moved := map[uint64]uint32{} // names of an inode that are moved

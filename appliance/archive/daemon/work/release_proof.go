@@ -39,10 +39,7 @@ func (w *Worker) copiedFiles(ctx context.Context, t *daemon.Task, tree *backend.
 	if err != nil {
 		return nil, false, err
 	}
-	want, err := requestedSet(t.Job)
-	if err != nil {
-		return nil, false, err
-	}
+	want := requestedSet(t.Job)
 	files = make(copiedList, tree.Files.Len())
 	proven := !about.Client && tree.Digest != nil
 	for i := 0; proven && i < tree.Files.Len(); i++ {

@@ -150,28 +150,19 @@ func (w *Worker) trashOf(ctx context.Context, job *daemon.Job, resource string) 
 }
 
 func (b *bin) list(ctx context.Context, skip func(name string) bool) error {
-	for i := 0; i < len(b.dirs); i++ {
-		err := b.root.ReadDir(path.Join(b.dir, b.dirs[i]), func(e beneath.Entry) error {
-			name := path.Join(b.dirs[i], e.Name)
-			switch {
-			case ctx.Err() != nil:
-				return ctx.Err()
-			case skip(path.Join(b.dir, name)):
-				return nil
-			case name == moveTemp(b.job, name):
-				return b.root.Unlink(path.Join(b.dir, name))
-			case e.Type.IsDir():
-				b.dirs = append(b.dirs, name)
-			default:
-				b.files = append(b.files, name)
-			}
-			return b.free(ctx, name)
-		})
-		if err != nil {
-			return err
+	return walkTrash(ctx, b.root, b.dir, func(name string, dir bool) error {
+		switch {
+		case skip(path.Join(b.dir, name)):
+			return nil
+		case name == moveTemp(b.job, name):
+			return b.root.Unlink(path.Join(b.dir, name))
+		case dir:
+			b.dirs = append(b.dirs, name)
+		default:
+			b.files = append(b.files, name)
 		}
-	}
-	return nil
+		return b.free(ctx, name)
+	})
 }
 
 // free accepts at the place of a name nothing, a directory for a directory, or the file's twin, as a crash in the middle
@@ -347,10 +338,7 @@ func (w *Worker) allBack(ctx context.Context, job *daemon.Job) (e *pb.RestoreEvi
 // readBack gives the evidence where the journal cannot: the backend reads the content, which must be that of the job.
 func (w *Worker) readBack(ctx context.Context, t *daemon.Task) (*pb.RestoreEvidence, error) {
 	source := t.Job.Definition.GetSource()
-	want, err := requestedSet(t.Job)
-	if err != nil {
-		return nil, err
-	}
+	want := requestedSet(t.Job)
 	w.takeBack(source.GetResourceId())
 	tree, err := w.treeOf(ctx, t, source.GetResourceId())
 	if err != nil {

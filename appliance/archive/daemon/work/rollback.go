@@ -66,12 +66,8 @@ func (w *Worker) closeJob(ctx context.Context, job *daemon.Job) error {
 // removeTrees removes the directories that the steps made for the job alone: the one of that name, or all when it is
 // empty. One that is another directory now, or is gone, stays as it is.
 func (w *Worker) removeTrees(ctx context.Context, job *daemon.Job, name string, steps ...pb.JobStep) error {
-	var trees []daemon.JournalEntry
-	err := job.Journal.List(ctx, func(e daemon.JournalEntry) bool {
-		if string(e.Detail) == isTree && e.State != daemon.Removed && e.State != daemon.RolledBack && (name == "" || name == e.Name) {
-			trees = append(trees, e)
-		}
-		return true
+	trees, err := journaled(ctx, job, func(e daemon.JournalEntry) bool {
+		return string(e.Detail) == isTree && inForce(e) && (name == "" || name == e.Name)
 	}, steps...)
 	if err != nil {
 		return err
@@ -136,20 +132,20 @@ func (w *Worker) rollback(ctx context.Context, job *daemon.Job) error {
 	return w.revert(ctx, job)
 }
 
+// madeFiles lists the files that MATERIALIZE has made, or was about to.
+func madeFiles(ctx context.Context, job *daemon.Job) ([]daemon.JournalEntry, error) {
+	return journaled(ctx, job, func(e daemon.JournalEntry) bool { return e.Index != thing && inForce(e) && e.Method != hadBefore },
+		pb.JobStep_JOB_STEP_MATERIALIZE)
+}
+
 // rollbackNames takes back the names of MATERIALIZE. A payload that was renamed goes back to the job directory, so that a
 // further attempt finds it.
 func (w *Worker) rollbackNames(ctx context.Context, job *daemon.Job) error {
-	var files, dirs []daemon.JournalEntry
-	err := job.Journal.List(ctx, func(e daemon.JournalEntry) bool {
-		switch {
-		case e.State == daemon.RolledBack || e.State == daemon.Removed:
-		case e.Index == thing:
-			dirs = append(dirs, e)
-		case e.Method != pb.MaterializeMethod_MATERIALIZE_METHOD_ALREADY_PRESENT:
-			files = append(files, e)
-		}
-		return true
-	}, pb.JobStep_JOB_STEP_MATERIALIZE)
+	files, err := madeFiles(ctx, job)
+	if err != nil {
+		return err
+	}
+	dirs, err := journaled(ctx, job, func(e daemon.JournalEntry) bool { return e.Index == thing && inForce(e) }, pb.JobStep_JOB_STEP_MATERIALIZE)
 	if err != nil || len(files)+len(dirs) == 0 {
 		return err
 	}
@@ -172,11 +168,10 @@ func (w *Worker) rollbackNames(ctx context.Context, job *daemon.Job) error {
 	}
 	byInode(files)
 	c := &checker{w: w}
-	for start := 0; start < len(files); start += batch {
+	for some := range slices.Chunk(files, batch) {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		some := files[start:min(start+batch, len(files))]
 		for i, e := range some {
 			if e, err = afterCrash(job, to, e); err != nil {
 				return err
@@ -188,7 +183,11 @@ func (w *Worker) rollbackNames(ctx context.Context, job *daemon.Job) error {
 					some[i].Detail = []byte(daemon.LeftInPlace)
 				}
 			}
-			if err := takeBackBuilt(e, from, to); err != nil {
+			st, built, err := found(to, e.TempName)
+			if built && e.TempName != "" {
+				err = giveBack(e, st, e.TempName, from, to)
+			}
+			if err != nil {
 				return err
 			}
 			some[i].State = daemon.RolledBack
@@ -260,36 +259,16 @@ func takeBack(ctx context.Context, c *checker, job *daemon.Job, e daemon.Journal
 	return false, giveBack(e, st, e.Name, from, to)
 }
 
-// takeBackBuilt removes the name that a file has in the work area.
-func takeBackBuilt(e daemon.JournalEntry, from, to *beneath.Root) error {
-	if e.TempName == "" {
-		return nil
-	}
-	st, there, err := found(to, e.TempName)
-	if err != nil || !there {
-		return err
-	}
-	return giveBack(e, st, e.TempName, from, to)
-}
-
 // giveBack returns a file to the job directory if it came from there by a rename, which shows by the payload's absence, and
 // removes it otherwise.
 func giveBack(e daemon.JournalEntry, st beneath.Stat, name string, from, to *beneath.Root) error {
 	if payload := string(e.Detail); payload != "" && st.Mode.IsRegular() {
 		_, there, err := found(from, payload)
-		if err != nil {
-			return err
+		if err == nil && !there {
+			err = to.RenameNoReplace(name, from, payload)
 		}
-		if !there {
-			_, dir, err := found(from, path.Dir(payload))
-			if err != nil {
-				return err
-			}
-			if dir {
-				if err := to.RenameNoReplace(name, from, payload); err == nil || !beneath.IsUnsupported(err) {
-					return err
-				}
-			}
+		if !there && !beneath.IsUnsupported(err) && !isNotFound(err) { // the job directory may be gone
+			return err
 		}
 	}
 	return to.Unlink(name)

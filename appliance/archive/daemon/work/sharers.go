@@ -1,6 +1,7 @@
 package work
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -12,14 +13,8 @@ import (
 
 // nameOf is what a person calls a resource, or its ID if that cannot be found out.
 func (w *Worker) nameOf(ctx context.Context, resource string) string {
-	if list, err := backend.Find(ctx, w.o.Backend, backend.Wanted{IDs: []string{resource}}); err == nil {
-		for _, r := range list.Resources {
-			if r.GetResource().GetResourceId() == resource {
-				return r.GetResource().GetIdentity().GetDisplayName()
-			}
-		}
-	}
-	return resource
+	r, _ := w.heldAs(ctx, resource)
+	return cmp.Or(r.GetResource().GetIdentity().GetDisplayName(), resource)
 }
 
 // notSeededByOthers holds a job whose files another torrent has come to seed before they are taken back: tools for cross-seeding
@@ -29,13 +24,7 @@ func (w *Worker) notSeededByOthers(ctx context.Context, job *daemon.Job) error {
 	if !ok || refreshOf(job) != nil && !extends(job) {
 		return nil
 	}
-	var made []daemon.JournalEntry
-	err := job.Journal.List(ctx, func(e daemon.JournalEntry) bool {
-		if e.Index != thing && e.State != daemon.RolledBack && e.State != daemon.Removed && e.Method != hadBefore {
-			made = append(made, e)
-		}
-		return true
-	}, pb.JobStep_JOB_STEP_MATERIALIZE)
+	made, err := madeFiles(ctx, job)
 	if err != nil || len(made) == 0 {
 		return err
 	}

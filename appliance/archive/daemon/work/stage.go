@@ -118,10 +118,7 @@ func (s *staging) source(ctx context.Context) error {
 	if err := restful(tree.Header.GetBackendState()); err != nil {
 		return err
 	}
-	want, err := requestedSet(s.job)
-	if err != nil {
-		return err
-	}
+	want := requestedSet(s.job)
 	complete := true
 	for i := range tree.Files.Len() {
 		f := tree.Files.Entry(i)

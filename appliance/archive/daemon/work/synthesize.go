@@ -79,10 +79,7 @@ func (m *build) toSynthesize(ctx context.Context, meta *torrent.Metainfo) ([]*ta
 	if !explodes(m.job) {
 		return list, nil
 	}
-	e, err := edgesOf(m.job, meta)
-	if err != nil {
-		return nil, err
-	}
+	e := edgesOf(m.job, meta)
 	var at int64
 	for _, edge := range e.list {
 		for _, p := range edge.Parts {
@@ -185,7 +182,7 @@ func (w *Worker) paddingToRelease(ctx context.Context, job *daemon.Job, tree *ba
 		if err != nil {
 			return nil, err
 		}
-		if !there || !st.Mode.IsRegular() || st.Nlink != 1 || uint64(st.Size) != f.GetLogicalBytes() || !zeros(root, name) {
+		if !there || !st.Mode.IsRegular() || st.Nlink != 1 || uint64(st.Size) != f.GetLogicalBytes() || !zeros(ctx, root, name) {
 			continue
 		}
 		trashed, err := trashName(job, name)
@@ -201,21 +198,7 @@ func (w *Worker) paddingToRelease(ctx context.Context, job *daemon.Job, tree *ba
 }
 
 // zeros reports a file that can be read and holds nothing else.
-func zeros(root *beneath.Root, name string) bool {
-	f, err := root.Open(name)
-	if err != nil {
-		return false
-	}
-	defer func() { _ = f.Close() }()
-	buf := make([]byte, 64<<10)
-	for off := int64(0); ; {
-		n, err := f.ReadAt(buf, off)
-		if slices.ContainsFunc(buf[:n], func(b byte) bool { return b != 0 }) {
-			return false
-		}
-		if err != nil || n == 0 {
-			return err == io.EOF
-		}
-		off += int64(n)
-	}
+func zeros(ctx context.Context, root *beneath.Root, name string) bool {
+	r, err := copyfile.Digest(ctx, root, name, copyfile.Options{})
+	return err == nil && fmt.Sprintf("%x", r.SHA256) == digestOfZeros(uint64(r.Source.Size))
 }

@@ -2,6 +2,7 @@ package work
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"path"
@@ -72,4 +73,27 @@ func (w *Worker) trashPaths(job *daemon.Job) string {
 		}
 	}
 	return cmp.Or(strings.Join(paths, " or "), "the job's trash")
+}
+
+// walkTrash lists the content in a trash, which need not exist, each directory before what is in it.
+func walkTrash(ctx context.Context, r *beneath.Root, trash string, each func(name string, dir bool) error) error {
+	if _, there, err := found(r, trash); !there {
+		return err
+	}
+	for dirs := []string{"."}; len(dirs) > 0; dirs = dirs[1:] {
+		err := r.ReadDir(path.Join(trash, dirs[0]), func(e beneath.Entry) error {
+			name := path.Join(dirs[0], e.Name)
+			if name == beneath.ControlDir || ctx.Err() != nil {
+				return ctx.Err()
+			}
+			if e.Type.IsDir() {
+				dirs = append(dirs, name)
+			}
+			return each(name, e.Type.IsDir())
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }

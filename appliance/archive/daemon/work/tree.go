@@ -11,20 +11,13 @@ import (
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/layout"
-	"signalbox/appliance/archive/files/verify"
 )
 
 // treeOf reads a resource's content tree, hashing what the backend does not know yet. Only those get shared_with who
 // take files away or write into them.
 func (w *Worker) treeOf(ctx context.Context, t *daemon.Task, resource string) (*backend.Tree, error) {
-	var m *meter
 	thorough := t.Execute.GetStep() == pb.JobStep_JOB_STEP_RELEASE || refreshOf(t.Job).GetInPlace() != nil
-	return w.o.Backend.ContentTree(ctx, resource, backend.TreeOptions{Thorough: thorough, NoSharers: true, Progress: func(p verify.Progress) {
-		if m == nil {
-			m = counting(t)
-		}
-		m.at(p.Bytes, p.TotalBytes, p.Files, p.TotalFiles)
-	}})
+	return w.o.Backend.ContentTree(ctx, resource, backend.TreeOptions{Thorough: thorough, NoSharers: true, Progress: following(t)})
 }
 
 // neverMade reports an empty file that is complete without being there: Transmission 3.00 makes none.
@@ -32,10 +25,14 @@ func neverMade(f *pb.FileEntry) bool {
 	return f.GetKind() == pb.FileKind_FILE_KIND_REGULAR && f.GetLogicalBytes() == 0 && f.GetPresent() == pb.DiskPresence_DISK_PRESENCE_ABSENT
 }
 
-// requestedSet is what the job asks for.
-func requestedSet(job *daemon.Job) (archive.IndexSet, error) {
-	return archive.ReadIndexSet("requested", job.Definition.GetRequested())
+// indices reads a set of a message that has passed its checks, as every definition has when its job is accepted.
+func indices(m *pb.IndexSet) archive.IndexSet {
+	set, _ := archive.ReadIndexSet("", m)
+	return set
 }
+
+// requestedSet is what the job asks for.
+func requestedSet(job *daemon.Job) archive.IndexSet { return indices(job.Definition.GetRequested()) }
 
 // jobDir is the path of the job directory that a command names.
 func jobDir(job *daemon.Job, name string) (string, error) {

@@ -178,9 +178,10 @@ func (w *Worker) removeEmptiedTrash(ctx context.Context, job *daemon.Job) error 
 	for _, id := range refreshOf(job).GetUndoes() {
 		trash, mark := layout.TrashDir(id), layout.RefreshMark(id)
 		dirs, empty := map[string]bool{trash: true, mark: true, path.Dir(mark): true}, true
-		err := walkTrash(ctx, r, trash, func(name string, dir bool) {
+		err := walkTrash(ctx, r, trash, func(name string, dir bool) error {
 			dirs[path.Join(trash, name)] = true
 			empty = empty && dir
+			return nil
 		})
 		if err == nil && empty {
 			err = removeEmpty(r, dirs)

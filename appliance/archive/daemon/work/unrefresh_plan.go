@@ -100,7 +100,7 @@ func (s *earlierState) addJournal(ctx context.Context, journal daemon.Journal) e
 }
 
 func (s *earlierState) addTrash(ctx context.Context, r *beneath.Root, trash string) error {
-	return walkTrash(ctx, r, trash, func(name string, dir bool) {
+	return walkTrash(ctx, r, trash, func(name string, dir bool) error {
 		switch {
 		case s.decided(name) || path.Dir(name) != "." && !s.dirs[path.Dir(name)]:
 		case dir:
@@ -108,28 +108,8 @@ func (s *earlierState) addTrash(ctx context.Context, r *beneath.Root, trash stri
 		default:
 			s.files[name] = daemon.JournalEntry{Name: name, TempName: path.Join(trash, name)}
 		}
+		return nil
 	})
-}
-
-// walkTrash lists the content in a trash, which need not exist, each directory before what is in it.
-func walkTrash(ctx context.Context, r *beneath.Root, trash string, each func(name string, dir bool)) error {
-	for dirs := []string{"."}; len(dirs) > 0; dirs = dirs[1:] {
-		err := r.ReadDir(path.Join(trash, dirs[0]), func(e beneath.Entry) error {
-			name := path.Join(dirs[0], e.Name)
-			if name == beneath.ControlDir {
-				return nil
-			}
-			if e.Type.IsDir() {
-				dirs = append(dirs, name)
-			}
-			each(name, e.Type.IsDir())
-			return ctx.Err()
-		})
-		if err != nil && !isNotFound(err) {
-			return err
-		}
-	}
-	return nil
 }
 
 // checkOldVersions reads the old versions, and leaves out those that were removed or have changed in the trash: one bad file

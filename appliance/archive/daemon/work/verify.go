@@ -84,7 +84,7 @@ func (w *Worker) verifyReceived(ctx context.Context, t *daemon.Task) (*pb.Verify
 	w.o.Reached("verify: read")
 	add := addition(t.Job, got.Manifest, got.Metainfo)
 	add.Proven = result
-	resource, err := w.register(ctx, t.Job, add, meta)
+	resource, err := w.register(ctx, t.Job, add)
 	if err == nil {
 		err = w.rereadAfterAdd(ctx, to, name, result)
 	}
@@ -160,10 +160,7 @@ func listed(tree *backend.Tree, m *pb.TransferManifest) error {
 // pieces cannot be proven, and the backend does not hold the file as complete. A job with partfile mode DROP accepts this,
 // and the evidence counts the pieces; whether the content may be started is for COMMIT to say (archive 3.3).
 func (w *Worker) confirm(ctx context.Context, t *daemon.Task, tree *backend.Tree, r *verify.Result, indexed bool, e *pb.VerifyEvidence) error {
-	want, err := requestedSet(t.Job)
-	if err != nil {
-		return err
-	}
+	want := requestedSet(t.Job)
 	for i := range tree.Files.Len() {
 		f := tree.Files.Entry(i)
 		due := !indexed || want.Contains(f.GetIndex())
@@ -201,8 +198,7 @@ func (w *Worker) confirm(ctx context.Context, t *daemon.Task, tree *backend.Tree
 
 // second is the backend's own reading of everything.
 func (w *Worker) second(ctx context.Context, t *daemon.Task, tree *backend.Tree, r *verify.Result, e *pb.VerifyEvidence) error {
-	m := counting(t)
-	own, err := w.o.Backend.Check(ctx, tree.Header.GetResource().GetResourceId(), func(p verify.Progress) { m.at(p.Bytes, p.TotalBytes, p.Files, p.TotalFiles) })
+	own, err := w.o.Backend.Check(ctx, tree.Header.GetResource().GetResourceId(), following(t))
 	if err != nil {
 		return err
 	}
@@ -302,10 +298,7 @@ func (w *Worker) heldContent(ctx context.Context, job *daemon.Job, resource stri
 	if content.Torrent, err = torrent.Parse(metainfo); err != nil {
 		return content, err
 	}
-	want, err := requestedSet(job)
-	if err != nil {
-		return content, err
-	}
+	want := requestedSet(job)
 	content.Selected = func(i int) bool { return want.Contains(uint32(i)) }
 	return content, nil
 }
@@ -343,9 +336,8 @@ func sameTree(job *daemon.Job, tree *backend.Tree, r *verify.Result) error {
 
 // read runs the verification.
 func (w *Worker) read(ctx context.Context, t *daemon.Task, c verify.Content, open verify.Opener) (*verify.Result, error) {
-	m := counting(t)
 	r, err := verify.Run(ctx, c, open, verify.Options{BytesPerSecond: w.o.ReadRate, Clock: w.o.Clock, StopAtFirstBad: true,
-		Progress: func(p verify.Progress) { m.at(p.Bytes, p.TotalBytes, p.Files, p.TotalFiles) }})
+		Progress: following(t)})
 	if err != nil {
 		return nil, err
 	}
@@ -374,7 +366,7 @@ func manifestContent(job *daemon.Job, m *pb.TransferManifest, meta *torrent.Meta
 			byIndex[int(f.GetIndex())] = f
 		}
 	}
-	set, _ := archive.ReadIndexSet("requested", job.Definition.GetRequested()) // read before, by whoever accepted the job
+	set := requestedSet(job)
 	return verify.Content{Torrent: meta, Selected: func(i int) bool { return set.Contains(uint32(i)) },
 		Want: func(i int) ([32]byte, bool) { return wanted(byIndex[i]) }}, func(i int) string { return final(meta.Files[i].Path) }
 }

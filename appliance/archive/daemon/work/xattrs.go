@@ -44,10 +44,11 @@ func (w *Worker) xattrsFor(r *beneath.Root, name string, st beneath.Stat, source
 	return have, want, err
 }
 
-// dressedFully is dressed for the ACLs and extended attributes too.
-func (w *Worker) dressedFully(r *beneath.Root, name string, st beneath.Stat, source *pb.Ownership) (bool, error) {
+// dressed reports that dress would change neither owner, mode nor extended attributes.
+func (w *Worker) dressed(r *beneath.Root, name string, st beneath.Stat, source *pb.Ownership) (bool, error) {
+	uid, gid := w.ownerFor(st, source)
 	have, want, err := w.xattrsFor(r, name, st, source)
-	return w.dressed(st, source) && have.Meets(want), err
+	return st.UID == uid && st.GID == gid && modeOf(st) == w.modeFor(st, source) && have.Meets(want), err
 }
 
 // setAccess gives a name its attributes and its mode, which depend on each other. If the ACL cannot be stored, the name gets a mode

@@ -80,6 +80,7 @@ func checkInside(m *pb.TransferManifest, exp Expect) error {
 // checkLinkGroups makes sure that the members of a group describe one file, and that its bytes come from one place: a member
 // that is present at the target, or else the payload of the first.
 func checkLinkGroups(m *pb.TransferManifest, exp Expect) error {
+	requested := indices(m.Requested)
 	present, firsts := map[uint32]bool{}, map[uint32]*pb.ManifestFile{}
 	for _, f := range m.Files {
 		if f.Action == pb.DeltaAction_DELTA_ACTION_PRESENT_AT_TARGET {
@@ -100,7 +101,7 @@ func checkLinkGroups(m *pb.TransferManifest, exp Expect) error {
 			firsts[f.LinkGroup] = f
 		}
 		switch first := firsts[f.LinkGroup]; {
-		case f.Kind != pb.FileKind_FILE_KIND_REGULAR || !has(m.Requested, f.Index) || f.Sha256 == "":
+		case f.Kind != pb.FileKind_FILE_KIND_REGULAR || !requested.Contains(f.Index) || f.Sha256 == "":
 			return invalid(ManifestFile, "files[%d].link_group: must be set only for a requested regular file with a digest", i)
 		case f.Sha256 != first.Sha256 || f.LogicalBytes != first.LogicalBytes || !frame.Equal(f.Ownership, first.Ownership) ||
 			!f.Mtime.AsTime().Equal(first.Mtime.AsTime()):

@@ -86,17 +86,16 @@ func checkDefinition(m *pb.TransferManifest, exp Expect) error {
 
 // checkActions compares the action of every file with the sets: exactly the delta is transferred.
 func checkActions(m *pb.TransferManifest, exp Expect) error {
+	delta, wanted := indices(m.Delta), indices(m.Requested)
 	for i, f := range m.Files {
-		transferred, requested := has(m.Delta, f.Index), has(m.Requested, f.Index)
+		transferred, requested := delta.Contains(f.Index), wanted.Contains(f.Index)
 		ok := false
 		switch f.Action {
 		case pb.DeltaAction_DELTA_ACTION_TRANSFER:
 			ok = transferred
 		case pb.DeltaAction_DELTA_ACTION_PRESENT_AT_TARGET:
 			ok = requested && !transferred
-		case pb.DeltaAction_DELTA_ACTION_SYNTHESIZE:
-			ok = !requested
-		case pb.DeltaAction_DELTA_ACTION_OMIT:
+		case pb.DeltaAction_DELTA_ACTION_SYNTHESIZE, pb.DeltaAction_DELTA_ACTION_OMIT:
 			ok = !requested
 		}
 		if !ok {
@@ -106,18 +105,10 @@ func checkActions(m *pb.TransferManifest, exp Expect) error {
 	return nil
 }
 
-// has looks an index up in a set of sorted, disjoint ranges.
-func has(s *pb.IndexSet, index uint32) bool {
-	_, found := slices.BinarySearchFunc(s.GetRanges(), index, func(r *pb.IndexRange, i uint32) int {
-		switch {
-		case r.Last < i:
-			return -1
-		case r.First > i:
-			return 1
-		}
-		return 0
-	})
-	return found
+// indices reads a set of a manifest that has passed the rules of its fields.
+func indices(m *pb.IndexSet) archive.IndexSet {
+	set, _ := archive.ReadIndexSet("", m)
+	return set
 }
 
 // checkPaths asks whether the target can hold the names that would be made, by the profile of the baseline.
