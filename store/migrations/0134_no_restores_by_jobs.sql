@@ -21,7 +21,6 @@ ALTER TABLE archive_comparisons DROP COLUMN behind_since;
 -- enabled again.
 UPDATE archive_policies SET rule = json_set(rule, '$.review_evictions', json('true'))
 WHERE enabled AND rule ->> 'give_up' IS NOT NULL AND rule ->> 'groups' IS NULL;
-UPDATE archive_policies SET rule = json_remove(rule, '$.groups');
 
 -- Whether the content of a held eviction is at its source is no longer stored.
 UPDATE archive_held_evictions SET state = 'held' WHERE state = 'absent';
