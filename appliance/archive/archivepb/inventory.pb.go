@@ -454,10 +454,7 @@ type ContentTree struct {
 	// The torrent client will delete the files when the torrent reaches its share limit.
 	DeletedAtLimit bool `protobuf:"varint,34,opt,name=deleted_at_limit,json=deletedAtLimit,proto3" json:"deleted_at_limit,omitempty"`
 	// Absent unless the files of a torrent are shared with other torrents or a trash.
-	Group *FileGroup `protobuf:"bytes,45,opt,name=group,proto3" json:"group,omitempty"`
-	// Equal for plain trees with equal entries, so that control need not fetch them again: empty or 64 lowercase hex digits. Only
-	// with content.folders.
-	EntriesSha256 string `protobuf:"bytes,61,opt,name=entries_sha256,json=entriesSha256,proto3" json:"entries_sha256,omitempty"`
+	Group         *FileGroup `protobuf:"bytes,45,opt,name=group,proto3" json:"group,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -595,13 +592,6 @@ func (x *ContentTree) GetGroup() *FileGroup {
 		return x.Group
 	}
 	return nil
-}
-
-func (x *ContentTree) GetEntriesSha256() string {
-	if x != nil {
-		return x.EntriesSha256
-	}
-	return ""
 }
 
 // FileGroup says who else has the files of a torrent.
@@ -3200,7 +3190,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\x04busy\x18\x1c \x01(\bR\x04busy\x12\x1d\n" +
 	"\n" +
 	"acl_digest\x18\x1d \x01(\tR\taclDigest\x12#\n" +
-	"\rxattr_digests\x18\x1e \x01(\tR\fxattrDigestsJ\x06\b\x84\a\x10\xe8\aJ\x04\b\x1a\x10\x1bJ\x04\b\x1b\x10\x1cJ\x04\bF\x10GR\bacceptedR\rcontent_classR\x0eoutside_change\"\xff\x06\n" +
+	"\rxattr_digests\x18\x1e \x01(\tR\fxattrDigestsJ\x06\b\x84\a\x10\xe8\aJ\x04\b\x1a\x10\x1bJ\x04\b\x1b\x10\x1cJ\x04\bF\x10GR\bacceptedR\rcontent_classR\x0eoutside_change\"\xee\x06\n" +
 	"\vContentTree\x12;\n" +
 	"\bresource\x18\x01 \x01(\v2\x1f.archive_control.v1.ResourceRefR\bresource\x12)\n" +
 	"\x10content_revision\x18\x02 \x01(\tR\x0fcontentRevision\x12:\n" +
@@ -3218,8 +3208,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\ftouched_last\x18\f \x01(\tR\vtouchedLast\x12%\n" +
 	"\x0eshape_revision\x18\r \x01(\tR\rshapeRevision\x12(\n" +
 	"\x10deleted_at_limit\x18\" \x01(\bR\x0edeletedAtLimit\x123\n" +
-	"\x05group\x18- \x01(\v2\x1d.archive_control.v1.FileGroupR\x05group\x12%\n" +
-	"\x0eentries_sha256\x18= \x01(\tR\rentriesSha256J\x06\b\x84\a\x10\xe8\aJ\x04\b<\x10=J\x04\bF\x10GJ\x04\bG\x10HJ\x04\bH\x10IR\x05disksR\x19attributes_unknown_beforeR\x13attributes_revisionR\x0erecorded_since\"\xd2\x01\n" +
+	"\x05group\x18- \x01(\v2\x1d.archive_control.v1.FileGroupR\x05groupJ\x06\b\x84\a\x10\xe8\aJ\x04\b<\x10=J\x04\b=\x10>J\x04\bF\x10GJ\x04\bG\x10HJ\x04\bH\x10IR\x05disksR\x0eentries_sha256R\x19attributes_unknown_beforeR\x13attributes_revisionR\x0erecorded_since\"\xd2\x01\n" +
 	"\tFileGroup\x129\n" +
 	"\amembers\x18\x01 \x03(\v2\x1f.archive_control.v1.GroupMemberR\amembers\x12!\n" +
 	"\fmember_count\x18\x02 \x01(\rR\vmemberCount\x12\x1c\n" +

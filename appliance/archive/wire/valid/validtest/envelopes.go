@@ -19,7 +19,7 @@ func File(index uint32) *pb.FileEntry {
 
 // Tree is a tree without its files.
 func Tree() *pb.ContentTree {
-	return &pb.ContentTree{Resource: Resource(Client), ContentRevision: Hash(7), EntriesSha256: Hash(27),
+	return &pb.ContentTree{Resource: Resource(Client), ContentRevision: Hash(7),
 		Torrent:  &pb.TorrentFacts{MetaVersion: 2, PieceBytes: 1 << 20, PieceCount: 10, Private: true, Name: "A film (2020)", MultiFile: true, HasPadding: true, V1LayoutAligned: true},
 		Partfile: &pb.PartfileFacts{Present: true, Bytes: 100, PieceBytes: 1 << 20, PieceCount: 10, PiecesStored: 1},
 		Totals:   &pb.ContentTotals{Logical: 400, Selected: 300, CompletedSelected: 300, Allocated: 290, Padding: 10, FileCount: 4},
