@@ -268,7 +268,7 @@ func (d *Daemon) effects(s *session, c *pb.Command, job uuid.UUID, o Outcome) {
 	if o.Route != nil {
 		d.probe(o.Route.key())
 		d.hub.Wake(o.Route.key())
-		s.pokeRoutes()
+		d.outboxChanged()
 	}
 }
 

@@ -32,9 +32,16 @@ func selectCommand(tx store.Reader, id uuid.UUID) (StoredCommand, bool, error) {
 	return c, ok, err
 }
 
-// jobCommands returns the commands of the job in the order of their arrival.
-func jobCommands(tx store.Reader, job uuid.UUID) ([]StoredCommand, error) {
-	return store.All(tx, scanCommand, "SELECT "+commandColumns+" FROM commands WHERE job_id = ? ORDER BY command_no", job)
+// commandRecords returns the commands of the job in the order of their arrival, as a snapshot tells them.
+func commandRecords(tx store.Reader, job uuid.UUID) ([]*pb.CommandRecord, error) {
+	return store.All(tx, func(row *store.Row) (*pb.CommandRecord, error) {
+		var id uuid.UUID
+		r := &pb.CommandRecord{}
+		err := row.Scan(&id, &r.PayloadSha256, &r.Status, &r.LeaseState, &r.Step)
+		r.CommandId = id.String()
+		return r, err
+	}, `SELECT command_id, digest, status, coalesce(state, ?), coalesce(step, 0) FROM commands LEFT JOIN leases USING (command_id, job_id)
+		WHERE commands.job_id = ? ORDER BY command_no`, pb.LeaseState_LEASE_STATE_NONE, job)
 }
 
 // insertCommand stores a decided command.

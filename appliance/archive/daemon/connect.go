@@ -198,8 +198,7 @@ func (d *Daemon) registered(ctx context.Context, conn Conn, e *pb.Envelope) (*se
 	conn.Negotiated(Negotiated{Client: d.machine.ClientID, PeerMinor: e.GetVersion().GetMinor(), OwnMinor: archive.Minor,
 		Generation: generation, Limits: limits})
 	s := &session{d: d, conn: conn, generation: generation, limits: limits, heartbeat: atLeast(l.GetHeartbeatInterval(), shortestBeat),
-		retry: atLeast(l.GetCommandRetry(), shortestBeat), flows: map[uuid.UUID]*flow{}, answered: map[string]bool{}, dirty: make(chan struct{}, 1),
-		routesDirty: make(chan struct{}, 1)}
+		retry: atLeast(l.GetCommandRetry(), shortestBeat), flows: map[outboxKey]*flow{}, answered: map[string]bool{}}
 	orDefault(&s.heartbeat, archive.HeartbeatInterval)
 	orDefault(&s.retry, archive.CommandRetry)
 	return s, nil

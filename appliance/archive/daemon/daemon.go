@@ -81,6 +81,8 @@ type Daemon struct {
 	machine Machine
 	hub     *wake.Hub
 
+	outboxNews chan struct{} // see outboxChanged
+
 	ctx    context.Context // of the run; ends with it
 	cancel context.CancelCauseFunc
 	group  sync.WaitGroup
@@ -137,7 +139,7 @@ func New(ctx context.Context, o Options) (*Daemon, error) {
 	d := &Daemon{o: o, hub: wake.New(), confirmed: map[uuid.UUID]*session{}, quiet: map[uuid.UUID]time.Duration{},
 		runners: map[uuid.UUID]*runner{}, slots: map[string]chan struct{}{}, probers: map[routeKey]*prober{}, passages: map[routeKey]*passage{},
 		hashing: map[string]*queuedReading{}, hasher: make(chan struct{}, 1), surveyor: make(chan struct{}, 1),
-		diskNews: make(chan struct{}, 1)}
+		diskNews: make(chan struct{}, 1), outboxNews: make(chan struct{}, 1)}
 	err := o.Store.View(ctx, func(tx store.Reader) (err error) {
 		d.id, err = selectIdentity(tx)
 		return err

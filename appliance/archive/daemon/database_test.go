@@ -229,7 +229,9 @@ func TestOutbox(t *testing.T) {
 	}
 	newer := event(j, a, 2, progress)
 	update(t, db, func(tx *store.Tx) error { return replaceEvent(tx, newer) })
-	update(t, db, func(tx *store.Tx) error { return markSent(tx, j.ID, []uint64{1, 2}) })
+	update(t, db, func(tx *store.Tx) error {
+		return markSent(tx, j.ID, []OutboxEvent{{Event: event(j, a, 1, started)}, {Event: newer}})
+	})
 	if err := db.Update(context.Background(), "test", func(tx *store.Tx) error { return replaceEvent(tx, event(j, a, 2, progress)) }); !fault.Is(err, fault.Conflict) {
 		t.Errorf("a sent event was replaced: %v", err)
 	}

@@ -16,10 +16,7 @@ func (d *Daemon) ReportDisks(away error) {
 	d.mu.Lock()
 	d.diskProblem, d.disksReported = problem, true
 	d.mu.Unlock()
-	select {
-	case d.diskNews <- struct{}{}:
-	default:
-	}
+	poke(d.diskNews)
 }
 
 // reportDisks sends a heartbeat ahead of its time for each ReportDisks. A new connection repeats the last one.

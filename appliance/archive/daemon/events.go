@@ -63,8 +63,7 @@ func (d *Daemon) emit(tx *store.Tx, row *JobRow, lease *Lease, kind pb.JobEventK
 	if err := updateJob(tx, *row); err != nil {
 		return err
 	}
-	job := row.ID
-	tx.Hint(func() { d.outboxChanged(job) })
+	tx.Hint(d.outboxChanged)
 	return nil
 }
 

@@ -11,58 +11,46 @@ import (
 	"signalbox/store"
 )
 
-// flow is the delivery of one job's outbox over one connection.
-type flow struct {
-	allowed  bool          // control has given the go-ahead on this connection (archive 4.5)
-	dirty    bool          // there may be something to send
-	next     uint64        // sequence to send from
-	starts   int           // how often delivery has started over
-	ack      uint64        // the highest persisted_through seen
-	resendAt time.Duration // when, by Clock.Elapsed, unacknowledged events go out again; zero: none is out
+// backlog is what control has not confirmed of one outbox: the events of a job, or the updates of one side of a route.
+type backlog struct {
+	key         outboxKey
+	first, last uint64
 }
 
-// startOver delivers from the first unconfirmed event on. The session's mu is held.
-func (f *flow) startOver() {
-	f.dirty, f.next = true, 0
-	f.starts++
+// outboxKey is the key of a route's side, or the ID of a job without a side.
+type outboxKey = routeKey
+
+// flow is the delivery of one outbox over one connection. Only the pump uses its fields.
+type flow struct {
+	first    uint64        // of the backlog, as last seen
+	next     uint64        // sequence to send from
+	resendAt time.Duration // by Clock.Elapsed
 }
 
 // outboxPage bounds the events in memory at a time.
 const outboxPage = 32
 
-// flow returns the job's flow. s.mu is held.
-func (s *session) flow(job uuid.UUID) *flow {
-	f := s.flows[job]
-	if f == nil {
-		f = &flow{}
-		s.flows[job] = f
-	}
-	return f
-}
-
-// allow lets the job's events out: a go-ahead, or a newly accepted ExecuteStep or CancelJob.
+// allow lets the job's events out, from the first unconfirmed one on: a go-ahead, or a newly accepted ExecuteStep or CancelJob
+// (archive 4.5).
 func (s *session) allow(job uuid.UUID) {
 	s.mu.Lock()
-	f := s.flow(job)
-	f.allowed = true
-	f.startOver()
+	s.flows[outboxKey{id: job}] = &flow{}
 	s.mu.Unlock()
-	poke(s.dirty)
+	s.d.outboxChanged()
 }
 
-// outboxChanged tells the connection, if there is one, that the job has a new event. It does not block.
-func (d *Daemon) outboxChanged(job uuid.UUID) {
-	d.mu.Lock()
-	s := d.session
-	d.mu.Unlock()
-	if s == nil {
-		return
-	}
+// flow is nil for a job that is not allowed yet. Routes need no go-ahead.
+func (s *session) flow(key outboxKey) *flow {
 	s.mu.Lock()
-	s.flow(job).dirty = true
-	s.mu.Unlock()
-	poke(s.dirty)
+	defer s.mu.Unlock()
+	if s.flows[key] == nil && key.side != pb.ParticipantRole_PARTICIPANT_ROLE_UNSPECIFIED {
+		s.flows[key] = &flow{}
+	}
+	return s.flows[key]
 }
+
+// outboxChanged has the connection, if there is one, look at the outboxes. It does not block.
+func (d *Daemon) outboxChanged() { poke(d.outboxNews) }
 
 func poke(c chan struct{}) {
 	select {
@@ -113,148 +101,72 @@ func (s *session) eventAck(a *pb.JobEventAck) error {
 	if err := s.d.at(AckStored, job); err != nil {
 		return err
 	}
-	s.mu.Lock()
-	f := s.flow(job)
-	if a.GetPersistedThrough() > f.ack {
-		f.ack = a.GetPersistedThrough()
-		if f.resendAt != 0 {
-			f.resendAt = s.d.o.Clock.Elapsed() + s.retry
-		}
-	}
 	if a.GetGoAhead() {
-		f.allowed = true
-		f.startOver()
-	}
-	s.mu.Unlock()
-	if a.GetGoAhead() {
+		s.allow(job)
 		for _, l := range open {
 			s.d.confirm(l, s)
 		}
 	}
-	poke(s.dirty) // also to look whether anything is left to resend
+	s.d.outboxChanged() // the wait for the rest counts from now
 	return nil
 }
 
-// pump delivers the outboxes of allowed jobs, and delivers them again when control does not confirm them in time (archive 2.8).
+// pump delivers the outboxes until the session ends. An error ends the session.
 func (s *session) pump() {
-	s.repeat(s.dirty, func(hinted bool) (time.Time, error) {
-		if !hinted {
-			s.due()
-		}
-		err := s.deliverAll()
-		return s.earliestResend(), err
-	})
+	loop.Loop{Clock: s.d.o.Clock, Hint: s.d.outboxNews, Trouble: s.end, Pause: s.retry, Turn: s.deliver}.Run(s.ctx)
 }
 
-// repeat takes turns, when due or hinted, until the session ends. An error ends the session.
-func (s *session) repeat(hint <-chan struct{}, turn func(hinted bool) (next time.Time, err error)) {
-	loop.Loop{Clock: s.d.o.Clock, Hint: hint, Trouble: s.end, Pause: s.retry,
-		Turn: func(_ context.Context, hinted bool) (time.Time, error) { return turn(hinted) }}.Run(s.ctx)
-}
-
-// earliestResend is zero when nothing waits for a confirmation.
-func (s *session) earliestResend() time.Time {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	var at time.Duration
-	for _, f := range s.flows {
-		if f.resendAt != 0 && (at == 0 || f.resendAt < at) {
-			at = f.resendAt
-		}
-	}
-	if at == 0 {
-		return time.Time{}
-	}
-	return loop.Date(s.d.o.Clock, at)
-}
-
-// due starts the flows over whose events were not confirmed in time.
-func (s *session) due() {
-	now := s.d.o.Clock.Elapsed()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, f := range s.flows {
-		if f.resendAt != 0 && f.resendAt <= now {
-			f.startOver()
-		}
-	}
-}
-
-// deliverAll sends what the dirty flows have, one page of each at a time.
-func (s *session) deliverAll() error {
-	for {
-		var jobs []uuid.UUID
-		s.mu.Lock()
-		for job, f := range s.flows {
-			if f.allowed && f.dirty {
-				jobs = append(jobs, job)
-			}
-		}
-		s.mu.Unlock()
-		if len(jobs) == 0 {
-			return nil
-		}
-		for _, job := range jobs {
-			if err := s.deliver(job); err != nil {
-				return err
-			}
-		}
-	}
-}
-
-// deliver sends one page of the job's outbox. Its rows are marked as sent before the bytes leave: from then on they do not
-// change.
-func (s *session) deliver(job uuid.UUID) error {
-	s.mu.Lock()
-	f := s.flow(job)
-	from, starts := f.next, f.starts
-	f.dirty = false
-	s.mu.Unlock()
-	var page []OutboxEvent
-	err := s.d.update(s.ctx, "daemon.send", func(tx *store.Tx) (err error) {
-		row, ok, err := selectJob(tx, job)
-		if page = nil; err != nil || !ok || row.Ended {
-			return err
-		}
-		if page, err = unackedEvents(tx, job, from, outboxPage); err != nil {
-			return err
-		}
-		var fresh []uint64
-		for _, e := range page {
-			if !e.Sent {
-				fresh = append(fresh, e.Event.GetSequence())
-			}
-		}
-		return markSent(tx, job, fresh)
-	})
+// deliver sends one page of each outbox that has something unsent. An outbox starts over when nothing of it was sent or
+// confirmed for command_retry (archive 2.8, 6.2); due is when the first of them would.
+func (s *session) deliver(ctx context.Context, _ bool) (due time.Time, err error) {
+	backlogs, err := load(ctx, s.d, selectBacklogs)
 	if err != nil {
-		return err
+		return due, err
 	}
-	for _, e := range page {
-		if err := s.send(s.ctx, &pb.Envelope{Payload: &pb.Envelope_JobEvent{JobEvent: e.Event}}, Bulk, ""); err != nil {
-			return err
+	c := s.d.o.Clock
+	for _, b := range backlogs {
+		f := s.flow(b.key)
+		if f == nil {
+			continue
 		}
-		if err := s.d.at(EventSent, job); err != nil {
-			return err
+		if b.first != f.first {
+			f.first, f.resendAt = b.first, c.Elapsed()+s.retry
+		}
+		if f.next < b.first || f.resendAt <= c.Elapsed() {
+			f.next = b.first
+		}
+		if f.next <= b.last {
+			send := s.sendRouteUpdates
+			if b.key.side == pb.ParticipantRole_PARTICIPANT_ROLE_UNSPECIFIED {
+				send = s.sendEvents
+			}
+			if f.next, err = send(b.key, f.next); err != nil {
+				return due, err
+			}
+			f.resendAt = c.Elapsed() + s.retry
+			s.d.outboxChanged() // there may be another page
+		}
+		if at := loop.Date(c, f.resendAt); due.IsZero() || at.Before(due) {
+			due = at
 		}
 	}
-	s.delivered(job, from, starts, page)
-	return nil
+	return due, nil
 }
 
-// delivered moves the flow past the page, unless an acknowledgement has started it over meanwhile.
-func (s *session) delivered(job uuid.UUID, from uint64, starts int, page []OutboxEvent) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	f := s.flow(job)
-	switch {
-	case len(page) > 0:
-		f.resendAt = s.d.o.Clock.Elapsed() + s.retry
-		if f.starts == starts {
-			f.next = page[len(page)-1].Event.GetSequence() + 1
+// sendEvents sends one page of a job's outbox, and returns where the next begins.
+func (s *session) sendEvents(job outboxKey, from uint64) (next uint64, err error) {
+	var page []OutboxEvent
+	err = s.d.update(s.ctx, "daemon.send", func(tx *store.Tx) (err error) {
+		if page, err = unackedEvents(tx, job.id, from, outboxPage); err != nil {
+			return err
 		}
-		f.dirty = f.dirty || len(page) == outboxPage
-	case from == 0:
-		f.resendAt = 0 // everything is confirmed
+		return markSent(tx, job.id, page)
+	})
+	for i := 0; i < len(page) && err == nil; i++ {
+		from = page[i].Event.GetSequence() + 1
+		if err = s.send(s.ctx, &pb.Envelope{Payload: &pb.Envelope_JobEvent{JobEvent: page[i].Event}}, Bulk, ""); err == nil {
+			err = s.d.at(EventSent, job.id)
+		}
 	}
+	return from, err
 }

@@ -71,6 +71,15 @@ func outboxDepth(tx store.Reader) (uint64, error) {
 	return n, tx.QueryRow("SELECT count(*) FROM outbox INDEXED BY outbox_unacked WHERE acked = 0").Scan(&n)
 }
 
+// selectBacklogs returns every outbox that has something unconfirmed.
+func selectBacklogs(tx store.Reader) ([]backlog, error) {
+	return store.All(tx, func(row *store.Row) (b backlog, err error) {
+		err = row.Scan(&b.key.id, &b.key.side, &b.first, &b.last)
+		return b, err
+	}, `SELECT job_id, 0, min(sequence), max(sequence) FROM outbox INDEXED BY outbox_unacked WHERE acked = 0 GROUP BY job_id
+		UNION ALL SELECT route_id, side, acked_sequence + 1, last_sequence FROM routes WHERE acked_sequence < last_sequence`)
+}
+
 // insertEvent stores a new event.
 func insertEvent(tx *store.Tx, e *pb.JobEvent) error {
 	job, command, err := eventIDs(e)
@@ -113,10 +122,13 @@ func eventIDs(e *pb.JobEvent) (job, command uuid.UUID, err error) {
 	return job, command, nil
 }
 
-// markSent marks the events as sent, before their bytes leave.
-func markSent(tx *store.Tx, job uuid.UUID, sequences []uint64) error {
-	for _, s := range sequences {
-		if err := exec(tx, "UPDATE outbox SET sent = 1 WHERE job_id = ? AND sequence = ?", job, int64(s)); err != nil {
+// markSent marks the events as sent, before their bytes leave: from then on they do not change.
+func markSent(tx *store.Tx, job uuid.UUID, events []OutboxEvent) error {
+	for _, e := range events {
+		if e.Sent {
+			continue
+		}
+		if err := exec(tx, "UPDATE outbox SET sent = 1 WHERE job_id = ? AND sequence = ?", job, e.Event.GetSequence()); err != nil {
 			return err
 		}
 	}

@@ -1,14 +1,11 @@
 package daemon
 
 import (
-	"time"
-
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/kit/loop"
 	"signalbox/store"
 )
 
@@ -51,51 +48,16 @@ func newest(list []*pb.RouteUpdate, acked uint64, most int) ([]*pb.RouteUpdate, 
 	return list, nil
 }
 
-// pokeRoutes has the route outbox looked at.
-func (s *session) pokeRoutes() { poke(s.routesDirty) }
-
-// pumpRoutes sends the updates that control has not acknowledged: at once after the registration, when there are new ones,
-// and again every command_retry, unchanged (archive 6.2).
-func (s *session) pumpRoutes() {
-	sent, c := map[routeKey]uint64{}, s.d.o.Clock
-	var again time.Duration // by Clock.Elapsed
-	s.repeat(s.routesDirty, func(hinted bool) (time.Time, error) {
-		if !hinted {
-			clear(sent)
-			again = c.Elapsed() + s.retry
-		}
-		err := s.sendRoutes(sent)
-		return loop.Date(c, again), err
-	})
-}
-
-// sendRoutes sends what is neither acknowledged nor sent.
-func (s *session) sendRoutes(sent map[routeKey]uint64) error {
-	var updates []*pb.RouteUpdate
-	err := s.d.o.Store.View(s.ctx, func(tx store.Reader) error {
-		updates = nil
-		rows, err := selectRoutes(tx)
-		if err != nil {
-			return err
-		}
-		for _, r := range rows {
-			from := max(r.AckedSequence, sent[r.key()]) + 1
-			if from > r.LastSequence {
-				continue
-			}
-			list, err := selectRouteUpdates(tx, r.ID, r.Side, from)
-			if err != nil {
-				return err
-			}
-			updates = append(updates, list...)
-			sent[r.key()] = r.LastSequence
-		}
-		return nil
+// sendRouteUpdates sends the updates of a side from the sequence on, and returns the sequence after them.
+func (s *session) sendRouteUpdates(side routeKey, from uint64) (next uint64, err error) {
+	updates, err := load(s.ctx, s.d, func(tx store.Reader) ([]*pb.RouteUpdate, error) {
+		return selectRouteUpdates(tx, side.id, side.side, from)
 	})
 	for i := 0; i < len(updates) && err == nil; i++ {
+		from = updates[i].GetSequence() + 1
 		err = s.send(s.ctx, &pb.Envelope{Payload: &pb.Envelope_RouteUpdate{RouteUpdate: updates[i]}}, Bulk, "")
 	}
-	return err
+	return from, err
 }
 
 // routeAck takes in which updates control has stored.

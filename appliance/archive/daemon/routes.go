@@ -287,11 +287,6 @@ func (d *Daemon) routeState(ctx context.Context, was RouteRow, state pb.RouteSta
 		return err
 	}
 	d.tell(Notice{What: WhatRoute, Command: was.ID, Code: detail.GetCode()})
-	d.mu.Lock()
-	s := d.session
-	d.mu.Unlock()
-	if s != nil {
-		s.pokeRoutes()
-	}
+	d.outboxChanged()
 	return nil
 }

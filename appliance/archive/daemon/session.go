@@ -32,7 +32,7 @@ type session struct {
 	mu       sync.Mutex
 	beats    uint64 // heartbeats sent
 	acked    uint64 // the highest acknowledged
-	flows    map[uuid.UUID]*flow
+	flows    map[outboxKey]*flow
 	answered map[string]bool // command IDs of queries that this connection answers or has answered
 	queries  int             // inventory answers at work
 
@@ -42,8 +42,6 @@ type session struct {
 	beating        sync.Mutex // keeps heartbeats in sequence
 	reportedUsable bool       // the last one named no problem of the torrent client
 
-	dirty       chan struct{} // the outboxes have something to send
-	routesDirty chan struct{} // so has the route outbox
 	reportsAcks chan *pb.CopyReportsAck
 }
 
@@ -56,7 +54,6 @@ func (s *session) serve(ctx context.Context) error {
 	s.group.Go(func() { s.end(s.beat()) })
 	s.group.Go(func() { s.end(s.reportDisks()) })
 	s.group.Go(s.pump)
-	s.group.Go(s.pumpRoutes)
 	if s.d.o.Scrubs != nil {
 		s.reportsAcks = make(chan *pb.CopyReportsAck, 4)
 		s.group.Go(func() { s.end(s.reportCopies()) })

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/google/uuid"
@@ -15,87 +16,43 @@ import (
 // snapshotEvents bounds the events of a snapshot that are in memory; an outbox never comes near it (keptProgress).
 const snapshotEvents = 50_000
 
-// jobView is everything a JobSnapshot tells, read in one transaction.
-type jobView struct {
-	cursor   *pb.JobCursor
-	epoch    uuid.UUID
-	events   []OutboxEvent
-	commands []StoredCommand
-	leases   map[uuid.UUID]Lease
-	evidence []*pb.StepEvidence
-	journal  *pb.JournalSummary
-}
-
-// answerSnapshot sends the snapshot of a job in parts. Its events are marked as sent first: control may keep them.
+// answerSnapshot sends the snapshot of a job in parts (archive 2.9).
 func (s *session) answerSnapshot(c *pb.Command) error {
 	job, err := uuid.Parse(c.GetJobId())
 	if err != nil {
 		return err
 	}
-	var v *jobView
+	var whole *pb.JobSnapshot
 	err = s.d.update(s.ctx, "daemon.snapshot", func(tx *store.Tx) (err error) {
-		if v, err = readJob(tx, job, c.GetRequestJobSnapshot()); err != nil || v == nil {
-			return err
-		}
-		var fresh []uint64
-		for _, e := range v.events {
-			if !e.Sent {
-				fresh = append(fresh, e.Event.GetSequence())
-			}
-		}
-		return markSent(tx, job, fresh)
+		whole, err = s.d.takeSnapshot(tx, job, c.GetRequestJobSnapshot())
+		return err
 	})
 	if err != nil {
 		return err
 	}
-	id := uuid.NewString()
-	if v == nil {
-		return s.sendPart(&pb.JobSnapshot{CommandId: c.GetCommandId(), SnapshotId: id, LastPart: true,
-			Error: valid.Detail(pb.ErrorCode_ERROR_CODE_NOT_FOUND, "the job is unknown here or has ended")})
+	whole.CommandId, whole.SnapshotId = c.GetCommandId(), uuid.NewString()
+	parts, err := split(whole, s.limits)
+	for i := 0; i < len(parts) && err == nil; i++ {
+		err = s.send(s.ctx, &pb.Envelope{Payload: &pb.Envelope_JobSnapshot{JobSnapshot: parts[i]}}, Bulk, "")
 	}
-	parts, err := v.parts(c.GetCommandId(), id, s.limits)
-	if err != nil {
-		return err
-	}
-	for _, p := range parts {
-		if err := s.sendPart(p); err != nil {
-			return err
-		}
-	}
-	return nil
+	return err
 }
 
-func (s *session) sendPart(p *pb.JobSnapshot) error {
-	return s.send(s.ctx, &pb.Envelope{Payload: &pb.Envelope_JobSnapshot{JobSnapshot: p}}, Bulk, "")
-}
-
-// readJob reads the view; nil when the job is not active here.
-func readJob(tx store.Reader, job uuid.UUID, q *pb.RequestJobSnapshot) (*jobView, error) {
+// takeSnapshot reads all that a snapshot tells. Its events are marked as sent: control may keep them.
+func (d *Daemon) takeSnapshot(tx *store.Tx, job uuid.UUID, q *pb.RequestJobSnapshot) (*pb.JobSnapshot, error) {
 	row, ok, err := selectJob(tx, job)
 	if err != nil || !ok || row.Ended {
+		return &pb.JobSnapshot{Error: valid.Detail(pb.ErrorCode_ERROR_CODE_NOT_FOUND, "the job is unknown here or has ended")}, err
+	}
+	m := &pb.JobSnapshot{StateEpoch: d.id.Epoch.String()}
+	if m.Cursor, err = cursorOf(tx, row); err != nil {
 		return nil, err
 	}
-	v := &jobView{leases: map[uuid.UUID]Lease{}}
-	id, err := selectIdentity(tx)
-	if err != nil {
+	if m.Commands, err = commandRecords(tx, job); err != nil {
 		return nil, err
 	}
-	v.epoch = id.Epoch
-	if v.cursor, err = cursorOf(tx, row); err != nil {
+	if m.JournalSummary, err = journalSummary(tx, job); err != nil {
 		return nil, err
-	}
-	if v.events, err = selectEvents(tx, job, max(q.GetFromSequence(), row.TrimmedThrough+1), snapshotEvents); err != nil {
-		return nil, err
-	}
-	if v.commands, err = jobCommands(tx, job); err != nil {
-		return nil, err
-	}
-	leases, err := jobLeases(tx, job)
-	if err != nil {
-		return nil, err
-	}
-	for _, l := range leases {
-		v.leases[l.CommandID] = l
 	}
 	if q.GetIncludeEvidence() {
 		for _, p := range append(slices.Clone(archive.Plan(row.Definition.GetOperation())), archive.Planned{Step: pb.JobStep_JOB_STEP_RESTORE}) {
@@ -104,72 +61,52 @@ func readJob(tx store.Reader, job uuid.UUID, q *pb.RequestJobSnapshot) (*jobView
 				return nil, err
 			}
 			if e != nil {
-				v.evidence = append(v.evidence, e)
+				m.Evidence = append(m.Evidence, e)
 			}
 		}
 	}
-	v.journal, err = journalSummary(tx, job)
-	return v, err
-}
-
-// record is a command as a snapshot tells it.
-func (v *jobView) record(c StoredCommand) *pb.CommandRecord {
-	r := &pb.CommandRecord{CommandId: c.ID.String(), PayloadSha256: c.Digest, Status: c.Status, LeaseState: pb.LeaseState_LEASE_STATE_NONE}
-	if l, ok := v.leases[c.ID]; ok {
-		r.LeaseState, r.Step = l.State, l.Step
+	events, err := selectEvents(tx, job, max(q.GetFromSequence(), row.TrimmedThrough+1), snapshotEvents)
+	if err != nil {
+		return nil, err
 	}
-	return r
+	for _, e := range events {
+		m.Events = append(m.Events, e.Event)
+	}
+	return m, markSent(tx, job, events)
 }
 
-// parts splits the view so that every part stays within the limits (archive 2.9, 5.2).
-func (v *jobView) parts(command, snapshot string, limits *pb.Limits) ([]*pb.JobSnapshot, error) {
-	var parts []*pb.JobSnapshot
+// split cuts a snapshot into parts that stay within the limits (archive 5.2).
+func split(whole *pb.JobSnapshot, limits *pb.Limits) (parts []*pb.JobSnapshot, err error) {
 	var p *pb.JobSnapshot
 	size, count := 0, 0
-	most := room(limits)
 	begin := func() {
-		p = &pb.JobSnapshot{CommandId: command, SnapshotId: snapshot, PartIndex: uint32(len(parts)), Cursor: v.cursor, StateEpoch: v.epoch.String()}
+		p = &pb.JobSnapshot{CommandId: whole.CommandId, SnapshotId: whole.SnapshotId, PartIndex: uint32(len(parts)), Cursor: whole.Cursor,
+			StateEpoch: whole.StateEpoch}
 		parts = append(parts, p)
 		size, count = 0, 0
 	}
 	begin()
-	p.JournalSummary = v.journal
+	p.JournalSummary, p.Error = whole.JournalSummary, whole.Error
 	head, err := jsonSize(p)
-	if err != nil {
-		return nil, err
-	}
-	most -= head
-	fit := func(m proto.Message) error {
-		n, err := jsonSize(m)
-		if err != nil {
-			return err
-		}
-		if count > 0 && (size+n > most || count >= int(limits.GetMaxChunkEntries())) {
+	fit := func(m proto.Message) {
+		n, bad := jsonSize(m)
+		if count > 0 && (head+size+n > room(limits) || count >= int(limits.GetMaxChunkEntries())) {
 			begin()
 		}
-		size += n
-		count++
-		return nil
+		size, count, err = size+n, count+1, cmp.Or(err, bad)
 	}
-	for _, c := range v.commands {
-		r := v.record(c)
-		if err := fit(r); err != nil {
-			return nil, err
-		}
-		p.Commands = append(p.Commands, r)
+	for _, c := range whole.Commands {
+		fit(c)
+		p.Commands = append(p.Commands, c)
 	}
-	for _, e := range v.evidence {
-		if err := fit(e); err != nil {
-			return nil, err
-		}
+	for _, e := range whole.Evidence {
+		fit(e)
 		p.Evidence = append(p.Evidence, e)
 	}
-	for _, e := range v.events {
-		if err := fit(e.Event); err != nil {
-			return nil, err
-		}
-		p.Events = append(p.Events, e.Event)
+	for _, e := range whole.Events {
+		fit(e)
+		p.Events = append(p.Events, e)
 	}
 	p.LastPart = true
-	return parts, nil
+	return parts, err
 }
