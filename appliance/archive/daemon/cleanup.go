@@ -15,61 +15,20 @@ func (d *Daemon) performUndo(ctx context.Context, w *work) error {
 	if ctx.Err() != nil {
 		return nil
 	}
-	kind, detail := pb.JobEventKind_JOB_EVENT_KIND_STEP_CANCELLED, (*pb.ErrorDetail)(nil)
+	end := &pb.JobEvent{Kind: pb.JobEventKind_JOB_EVENT_KIND_STEP_CANCELLED}
 	if err == nil {
-		if detail, err = leftInPlace(ctx, d.job(w).Journal); err != nil {
+		if end.Error, err = leftInPlace(ctx, d.job(w).Journal); err != nil {
 			return err
 		}
 	} else {
-		detail, _ = detailOf(err)
-		var step *StepError
-		if errors.As(err, &step) && detail.GetRetryable() {
-			d.tell(Notice{What: WhatCleanup, Job: w.row.ID, Command: w.lease.CommandID, Code: detail.GetCode(), Err: err})
+		end.Kind = pb.JobEventKind_JOB_EVENT_KIND_HELD
+		end.Error, _ = detailOf(err)
+		if errors.As(err, new(*StepError)) && end.Error.GetRetryable() {
+			d.tell(Notice{What: WhatCleanup, Job: w.row.ID, Command: w.lease.CommandID, Code: end.Error.GetCode(), Err: err})
 			return err
 		}
-		kind = pb.JobEventKind_JOB_EVENT_KIND_HELD
 	}
-	failure := err
-	err = d.update(ctx, "daemon.cancelled", func(tx *store.Tx) error {
-		row, l, ok, err := leased(tx, w.row.ID, w.lease.CommandID)
-		if err != nil {
-			return err
-		}
-		if !ok {
-			return errLeaseGone
-		}
-		if err := d.emit(tx, &row, &l, kind, func(e *pb.JobEvent) { e.Error = detail }); err != nil {
-			return err
-		}
-		return settleCancelled(tx, row, l)
-	})
-	if err != nil {
-		return gone(err)
-	}
-	d.forget(w.lease.CommandID)
-	what := WhatCancelled
-	if failure != nil {
-		what = WhatHeld
-	}
-	d.tell(Notice{What: what, Job: w.row.ID, Command: w.lease.CommandID, Code: detail.GetCode(), Err: failure})
-	return d.at(EndStored, w.row.ID)
-}
-
-// settleCancelled gives the step leases that the CancelJob closed their terminal event: that of the cancel.
-func settleCancelled(tx *store.Tx, row JobRow, cancel Lease) error {
-	leases, err := jobLeases(tx, row.ID)
-	if err != nil {
-		return err
-	}
-	for _, l := range leases {
-		if l.State == pb.LeaseState_LEASE_STATE_SETTLED && l.EndSequence == 0 {
-			l.EndSequence = cancel.EndSequence
-			if err := putLease(tx, l); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+	return d.endLease(ctx, w, end, err)
 }
 
 // performClose removes the job's own files after CloseJob. It is repeated, also by later processes, until it is done.

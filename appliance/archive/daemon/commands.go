@@ -55,7 +55,7 @@ func (d *Daemon) command(ctx context.Context, s *session, f *frame.Frame) error 
 		return err
 	}
 	if out.Interrupt {
-		d.interrupt(job)
+		interrupt(d, d.runners, job)
 	}
 	d.watchQuiet(job, out)
 	sent := s.send(ctx, &pb.Envelope{Payload: &pb.Envelope_CommandAck{CommandAck: ack}}, Urgent, f.Envelope.GetEnvelopeId())

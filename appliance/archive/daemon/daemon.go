@@ -95,9 +95,9 @@ type Daemon struct {
 	mismatch  string                      // archive.Mismatch of the open connection
 	confirmed map[uuid.UUID]*session      // leases confirmed to this process, and by which connection last
 	quiet     map[uuid.UUID]time.Duration // until when, by Clock.Elapsed
-	runners   map[uuid.UUID]*runner
+	runners   map[uuid.UUID]*keeper
 	slots     map[string]chan struct{}
-	probers   map[routeKey]*prober
+	probers   map[routeKey]*keeper
 	passages  map[routeKey]*passage
 	hashing   map[string]*queuedReading // resources that are read to be identified, or wait for it
 	hasher    chan struct{}             // one at a time
@@ -137,7 +137,7 @@ func New(ctx context.Context, o Options) (*Daemon, error) {
 		o.Workers.Others = 4
 	}
 	d := &Daemon{o: o, hub: wake.New(), confirmed: map[uuid.UUID]*session{}, quiet: map[uuid.UUID]time.Duration{},
-		runners: map[uuid.UUID]*runner{}, slots: map[string]chan struct{}{}, probers: map[routeKey]*prober{}, passages: map[routeKey]*passage{},
+		runners: map[uuid.UUID]*keeper{}, slots: map[string]chan struct{}{}, probers: map[routeKey]*keeper{}, passages: map[routeKey]*passage{},
 		hashing: map[string]*queuedReading{}, hasher: make(chan struct{}, 1), surveyor: make(chan struct{}, 1),
 		diskNews: make(chan struct{}, 1), outboxNews: make(chan struct{}, 1)}
 	err := o.Store.View(ctx, func(tx store.Reader) (err error) {

@@ -101,6 +101,12 @@ func putLease(tx *store.Tx, l Lease) error {
 		l.CommandID, l.JobID, int64(l.Kind), int64(l.Step), int64(l.Attempt), int64(l.State), l.Started, int64(l.EndSequence))
 }
 
+// settleCancelled gives the step leases that the CancelJob closed their terminal event: that of the cancel.
+func settleCancelled(tx *store.Tx, cancel Lease) error {
+	return exec(tx, "UPDATE leases SET end_sequence = ? WHERE job_id = ? AND state = ? AND end_sequence = 0",
+		cancel.EndSequence, cancel.JobID, pb.LeaseState_LEASE_STATE_SETTLED)
+}
+
 // selectCommitRecord returns the job's commit record, nil when there is none.
 func selectCommitRecord(tx store.Reader, job uuid.UUID) (*CommitRecord, error) {
 	var c CommitRecord

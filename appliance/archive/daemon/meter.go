@@ -155,8 +155,8 @@ func (m *meter) make(ctx context.Context, kind pb.JobEventKind, now time.Duratio
 		p = proto.CloneOf(m.made)
 	}
 	made := false
-	err := m.d.update(ctx, "daemon.progress", func(tx *store.Tx) (err error) {
-		made, err = m.d.progress(tx, m.w, kind, p)
+	err := m.d.underLease(ctx, "daemon.progress", m.w, func(tx *store.Tx, row *JobRow, l *Lease) (err error) {
+		made, err = m.d.progress(tx, row, l, kind, p)
 		return err
 	})
 	m.madeAt = m.d.o.Clock.Elapsed()
@@ -176,11 +176,7 @@ func (m *meter) make(ctx context.Context, kind pb.JobEventKind, now time.Duratio
 
 // progress writes a PROGRESS, STALLED or RESUMED. At most one PROGRESS of a job is unsent: a newer one replaces it in
 // place, keeping its sequence, and waits when other events have followed it. made reports whether p is on record.
-func (d *Daemon) progress(tx *store.Tx, w *work, kind pb.JobEventKind, p *pb.Progress) (made bool, err error) {
-	row, l, ok, err := leased(tx, w.row.ID, w.lease.CommandID)
-	if err != nil || !ok {
-		return false, err
-	}
+func (d *Daemon) progress(tx *store.Tx, row *JobRow, l *Lease, kind pb.JobEventKind, p *pb.Progress) (made bool, err error) {
 	stalled := row.State == pb.JobState_JOB_STATE_STALLED
 	switch {
 	case kind == pb.JobEventKind_JOB_EVENT_KIND_STALLED && stalled:
@@ -203,7 +199,7 @@ func (d *Daemon) progress(tx *store.Tx, w *work, kind pb.JobEventKind, p *pb.Pro
 			return true, replaceEvent(tx, last.Event)
 		}
 	}
-	return true, d.emit(tx, &row, &l, kind, func(e *pb.JobEvent) { e.Progress = p })
+	return true, d.emit(tx, row, l, &pb.JobEvent{Kind: kind, Progress: p})
 }
 
 // quietFor is how long the job must add no PROGRESS, STALLED or RESUMED after a stale refusal (archive 2.6).

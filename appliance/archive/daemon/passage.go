@@ -25,6 +25,7 @@ type passage struct {
 	// begun counts the probes that began; ended is the number of the one that works is from.
 	begun, ended int
 	probed       bool // a probe has tried ways
+	lost         int  // probes in a row that found the route fallen back
 }
 
 // passageOf needs the daemon's lock.
@@ -64,6 +65,9 @@ func (d *Daemon) found(key routeKey, look int, result *pb.ProbeResult) {
 	d.mu.Lock()
 	p := d.passageOf(key)
 	p.works, p.ended, p.probed = works, look, p.probed || len(result.GetWays()) > 0
+	if p.lost++; archive.LostWay(result) == nil {
+		p.lost = 0
+	}
 	d.mu.Unlock()
 	d.hub.Wake(key)
 }

@@ -55,13 +55,6 @@ const (
 	readyLookEvery = time.Minute
 )
 
-// prober is the one goroutine that works for a side of a route.
-type prober struct {
-	again  bool
-	cancel context.CancelFunc // of its wait
-	lost   int                // looks in a row that found the route fallen back; of its goroutine
-}
-
 // routeOf returns the route that a command is about.
 func routeOf(c *pb.Command) (id string, side pb.ParticipantRole) {
 	switch op := c.GetOperation().(type) {
@@ -122,67 +115,23 @@ func (d *Daemon) resumeRoutes(ctx context.Context) error {
 	return err
 }
 
-// probe has the side of the route looked at now.
+// probe has the side of the route looked at now, and from then on until it is removed or has failed for good.
 func (d *Daemon) probe(key routeKey) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.ctx.Err() != nil {
-		return
-	}
-	if p := d.probers[key]; p != nil {
-		p.again = true
-		if p.cancel != nil {
-			p.cancel()
+	interrupt(d, d.probers, key)
+	keep(d, d.probers, key, func(ctx context.Context, failures int) (done bool, pause time.Duration, err error) {
+		done, err = d.lookAtRoute(ctx, key, failures)
+		switch lost := d.passageNow(key).lost; {
+		case err != nil:
+			return false, probeBackoff.Jittered(failures, d.o.Random()), err
+		case lost > 0: // the better way is often back soon
+			return done, probeBackoff.Jittered(lost-1, d.o.Random()), nil
 		}
-		return
-	}
-	p := &prober{}
-	d.probers[key] = p
-	d.group.Go(func() { d.keepRoute(key, p) })
-}
-
-// keepRoute works for one side of a route until it is removed or has failed for good.
-func (d *Daemon) keepRoute(key routeKey, p *prober) {
-	for failures := 0; ; {
-		ctx, cancel := context.WithCancel(d.ctx)
-		d.mu.Lock()
-		p.again, p.cancel = false, cancel
-		d.mu.Unlock()
-		done, err := d.lookAtRoute(ctx, key, p, failures)
-		wait := readyLookEvery
-		if failures++; err == nil {
-			failures = 0
-			if p.lost > 0 { // the better way is often back soon
-				wait = probeBackoff.Jittered(p.lost-1, d.o.Random())
-			}
-		} else {
-			wait = probeBackoff.Jittered(failures-1, d.o.Random())
-		}
-		d.mu.Lock()
-		end := d.ctx.Err() != nil || done && !p.again
-		if end {
-			delete(d.probers, key)
-		}
-		again := p.again
-		d.mu.Unlock()
-		switch {
-		case end:
-			cancel()
-			return
-		case again:
-			failures = 0
-		default:
-			loop.Sleep(ctx, d.o.Clock, wait)
-			if ctx.Err() != nil {
-				failures = 0
-			}
-		}
-		cancel()
-	}
+		return done, readyLookEvery, nil
+	})
 }
 
 // lookAtRoute probes or removes the side of the route. done: there is nothing left to look at. An error: look again soon.
-func (d *Daemon) lookAtRoute(ctx context.Context, key routeKey, by *prober, failures int) (done bool, err error) {
+func (d *Daemon) lookAtRoute(ctx context.Context, key routeKey, failures int) (done bool, err error) {
 	var row RouteRow
 	var last *pb.ProbeResult
 	err = d.o.Store.View(ctx, func(tx store.Reader) (err error) {
@@ -215,9 +164,6 @@ func (d *Daemon) lookAtRoute(ctx context.Context, key routeKey, by *prober, fail
 		return false, context.Cause(ctx)
 	}
 	d.found(key, look, result)
-	if by.lost++; archive.LostWay(result) == nil {
-		by.lost = 0
-	}
 	if result != nil && row.Route.GetOptions().GetSchedule() != "" {
 		result.UtcOffset = archive.Offset(d.o.Clock.Now())
 	}

@@ -17,82 +17,25 @@ import (
 	"signalbox/store"
 )
 
-// runner is the one goroutine that works for a job: whatever it does next starts only after the last has stopped (archive 3.5).
-type runner struct {
-	again  bool                    // look at the job once more before ending
-	failed bool                    // its last try
-	cancel context.CancelCauseFunc // of what it does now
-}
-
-// errInterrupted ends a worker whose lease is not its any more, or whose job is held.
-var errInterrupted = errors.New("the lease has ended")
-
 // Retries of clean-up and of steps whose result could not be stored.
 var retryBackoff = loop.Backoff{Initial: 5 * time.Second, Cap: 5 * time.Minute}
 
 // kick has the job looked at: what its state and leases ask for is done.
 func (d *Daemon) kick(job uuid.UUID) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.ctx.Err() != nil {
-		return
-	}
-	if r := d.runners[job]; r != nil {
-		r.again = true
-		return
-	}
-	r := &runner{}
-	d.runners[job] = r
-	d.group.Go(func() { d.run(job, r) })
-}
-
-// interrupt ends what the job's worker does. It does not wait: the worker looks at the job anew once it has stopped.
-func (d *Daemon) interrupt(job uuid.UUID) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if r := d.runners[job]; r != nil {
-		r.again = true
-		if r.cancel != nil {
-			r.cancel(errInterrupted)
-		}
-	}
-}
-
-// run works for the job until there is nothing left to do.
-func (d *Daemon) run(job uuid.UUID, r *runner) {
-	failures := 0
-	for {
-		ctx, cancel := context.WithCancelCause(d.ctx)
-		d.mu.Lock()
-		r.again, r.cancel = false, cancel
-		d.mu.Unlock()
+	keep(d, d.runners, job, func(ctx context.Context, failures int) (done bool, pause time.Duration, err error) {
 		w, err := d.nextWork(ctx, job)
 		if err == nil && w != nil {
 			err = d.perform(ctx, w)
 		}
-		d.mu.Lock()
-		r.failed = err != nil && ctx.Err() == nil
-		d.mu.Unlock()
-		switch {
-		case err == nil || ctx.Err() != nil:
-			failures = 0
-		default:
-			// Nothing is lost: the journal and the lease stay, and the work finds its place again.
-			if fault.Is(err, fault.Unavailable) { // no event can be stored, so only the log can say it
-				d.tell(Notice{What: WhatStore, Job: job, Err: err})
-			}
-			loop.Sleep(ctx, d.o.Clock, retryBackoff.Jittered(failures, d.o.Random()))
-			failures++
+		if err == nil || errors.Is(err, errLeaseGone) || ctx.Err() != nil {
+			return w == nil && err == nil, 0, nil
 		}
-		cancel(nil)
-		d.mu.Lock()
-		if d.ctx.Err() != nil || err == nil && w == nil && !r.again {
-			delete(d.runners, job)
-			d.mu.Unlock()
-			return
+		// Nothing is lost: the journal and the lease stay, and the work finds its place again.
+		if fault.Is(err, fault.Unavailable) { // no event can be stored, so only the log can say it
+			d.tell(Notice{What: WhatStore, Job: job, Err: err})
 		}
-		d.mu.Unlock()
-	}
+		return false, retryBackoff.Jittered(failures, d.o.Random()), err
+	})
 }
 
 // work is what a job has to do now.

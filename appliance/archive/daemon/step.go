@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 
 	"github.com/google/uuid"
 
@@ -13,9 +14,6 @@ import (
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
-
-// errLeaseGone tells a worker that its lease is not open any more.
-var errLeaseGone = errors.New("the lease is not open any more")
 
 // performStep runs one leased step from STEP_STARTED to its terminal event, unless the try gives way to another.
 func (d *Daemon) performStep(ctx context.Context, w *work, try try) error {
@@ -27,25 +25,22 @@ func (d *Daemon) performStep(ctx context.Context, w *work, try try) error {
 	defer d.giveWay(w.execute.GetStep())()
 	resumed, made, err := d.begin(ctx, w)
 	if err != nil {
-		return gone(err)
+		return err
 	}
 	m := newMeter(d, w, made)
 	t := &Task{Job: d.job(w), CommandID: w.lease.CommandID, Execute: w.execute, Resumed: resumed, Progress: m.report,
 		Way: try.way, Limit: try.limit, Confirmed: d.confirmation(w),
 		Commit: func(ctx context.Context, r CommitRecord) error { return d.commit(ctx, w, r) }}
-	measured := make(chan struct{})
+	var measured sync.WaitGroup
 	measuring, stop := context.WithCancel(ctx)
-	go func() {
-		defer close(measured)
-		m.run(measuring)
-	}()
+	measured.Go(func() { m.run(measuring) })
 	var evidence *pb.StepEvidence
 	err = guarded(func() (err error) {
 		evidence, err = d.o.Steps.Run(ctx, t)
 		return err
 	})
 	stop()
-	<-measured
+	measured.Wait()
 	if ctx.Err() != nil || errors.Is(err, errLeaseGone) {
 		return nil // the lease is not ours any more, or the next process runs the step again
 	}
@@ -55,7 +50,16 @@ func (d *Daemon) performStep(ctx context.Context, w *work, try try) error {
 	if err == nil {
 		err = checkEvidence(w.execute.GetStep(), evidence)
 	}
-	return gone(d.finish(ctx, w, m.last(), evidence, d.stateFull(err)))
+	if err == nil {
+		return d.endLease(ctx, w, &pb.JobEvent{Kind: pb.JobEventKind_JOB_EVENT_KIND_STEP_COMPLETED, Evidence: evidence, Progress: completed(w, m.last())}, nil)
+	}
+	err = d.stateFull(err)
+	detail, held := detailOf(err)
+	end := &pb.JobEvent{Kind: pb.JobEventKind_JOB_EVENT_KIND_STEP_FAILED, Error: detail, Progress: m.last()}
+	if held {
+		end.Kind = pb.JobEventKind_JOB_EVENT_KIND_HELD
+	}
+	return d.endLease(ctx, w, end, err)
 }
 
 // stateFull makes a wait for space of a write that the daemon's own database refused. Other errors stay as they are.
@@ -73,81 +77,20 @@ func (d *Daemon) makeRoom() string {
 		"jobs continue automatically", d.o.Name)
 }
 
-// gone is nil for a lease that has ended: the runner looks at the job anew.
-func gone(err error) error {
-	if errors.Is(err, errLeaseGone) {
-		return nil
-	}
-	return err
-}
-
 // begin makes STEP_STARTED unless an earlier call did; then it returns the last progress of that one.
 func (d *Daemon) begin(ctx context.Context, w *work) (resumed bool, made *pb.Progress, err error) {
-	err = d.update(ctx, "daemon.step_started", func(tx *store.Tx) error {
-		row, l, ok, err := leased(tx, w.row.ID, w.lease.CommandID)
-		if err != nil {
-			return err
-		}
-		if !ok {
-			return errLeaseGone
-		}
+	err = d.underLease(ctx, "daemon.step_started", w, func(tx *store.Tx, row *JobRow, l *Lease) error {
 		if resumed = l.Started; resumed {
 			last, _, err := lastEvent(tx, l.CommandID, minorKinds...)
 			made = last.Event.GetProgress()
 			return err
 		}
-		return d.emit(tx, &row, &l, pb.JobEventKind_JOB_EVENT_KIND_STEP_STARTED, nil)
+		return d.emit(tx, row, l, &pb.JobEvent{Kind: pb.JobEventKind_JOB_EVENT_KIND_STEP_STARTED})
 	})
 	if err == nil && !resumed {
 		d.tell(Notice{What: WhatStepStarted, Job: w.row.ID, Step: w.lease.Step, Command: w.lease.CommandID})
 	}
 	return resumed, made, err
-}
-
-// finish makes the terminal event and closes the lease, in one transaction.
-func (d *Daemon) finish(ctx context.Context, w *work, last *pb.Progress, evidence *pb.StepEvidence, failure error) error {
-	kind, detail := pb.JobEventKind_JOB_EVENT_KIND_STEP_COMPLETED, (*pb.ErrorDetail)(nil)
-	if failure != nil {
-		var held bool
-		kind = pb.JobEventKind_JOB_EVENT_KIND_STEP_FAILED
-		if detail, held = detailOf(failure); held {
-			kind = pb.JobEventKind_JOB_EVENT_KIND_HELD
-		}
-	}
-	err := d.update(ctx, "daemon.step_ended", func(tx *store.Tx) error {
-		row, l, ok, err := leased(tx, w.row.ID, w.lease.CommandID)
-		if err != nil {
-			return err
-		}
-		if !ok {
-			return errLeaseGone
-		}
-		kind, detail := kind, detail
-		if evidence != nil && failure == nil && archive.Commits(l.Step) {
-			if row.Committed {
-				row.CommitEvidenceSHA256 = archive.EvidenceDigest(evidence)
-			} else {
-				kind = pb.JobEventKind_JOB_EVENT_KIND_STEP_FAILED
-				detail = valid.Detail(pb.ErrorCode_ERROR_CODE_INTERNAL, "the step ended without its commit record")
-			}
-		}
-		return d.emit(tx, &row, &l, kind, func(e *pb.JobEvent) {
-			e.Error = detail
-			if kind == pb.JobEventKind_JOB_EVENT_KIND_STEP_COMPLETED {
-				e.Evidence, e.Progress = evidence, completed(w, last)
-			} else {
-				e.Progress = last
-			}
-		})
-	})
-	if err != nil {
-		return err
-	}
-	d.forget(w.lease.CommandID)
-	what := map[pb.JobEventKind]string{pb.JobEventKind_JOB_EVENT_KIND_STEP_COMPLETED: WhatStepDone,
-		pb.JobEventKind_JOB_EVENT_KIND_STEP_FAILED: WhatStepFailed, pb.JobEventKind_JOB_EVENT_KIND_HELD: WhatHeld}[kind]
-	d.tell(Notice{What: what, Job: w.row.ID, Step: w.lease.Step, Command: w.lease.CommandID, Code: detail.GetCode(), Err: failure})
-	return d.at(EndStored, w.row.ID)
 }
 
 // checkEvidence holds the worker to the step it was given.
@@ -220,14 +163,7 @@ func (d *Daemon) commit(ctx context.Context, w *work, r CommitRecord) error {
 	if err := d.awaitConfirmed(ctx, w.lease); err != nil {
 		return err
 	}
-	err := d.update(ctx, "daemon.commit_record", func(tx *store.Tx) error {
-		row, _, ok, err := leased(tx, w.row.ID, w.lease.CommandID)
-		if err != nil {
-			return err
-		}
-		if !ok {
-			return errLeaseGone
-		}
+	err := d.underLease(ctx, "daemon.commit_record", w, func(tx *store.Tx, row *JobRow, _ *Lease) error {
 		found, err := selectCommitRecord(tx, row.ID)
 		if err != nil {
 			return err
@@ -242,7 +178,7 @@ func (d *Daemon) commit(ctx context.Context, w *work, r CommitRecord) error {
 			return err
 		}
 		row.Committed = true
-		return updateJob(tx, row)
+		return updateJob(tx, *row)
 	})
 	if err != nil {
 		return err
