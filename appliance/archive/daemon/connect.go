@@ -181,8 +181,7 @@ func (d *Daemon) registered(ctx context.Context, conn Conn, e *pb.Envelope) (*se
 	limits := valid.LowerLimits(d.o.Offer, a.GetLimits())
 	l := a.GetLiveness()
 	r := Reconnect{Initial: atLeast(l.GetReconnectInitial(), shortestDelay), Cap: atLeast(l.GetReconnectCap(), shortestDelay),
-		StableReset:      atLeast(l.GetStableReset(), 0),
-		MaxActiveCursors: limits.GetMaxActiveCursors()}
+		StableReset: atLeast(l.GetStableReset(), 0)}
 	err := d.update(ctx, "daemon.registered", func(tx *store.Tx) error {
 		if err := setLastGeneration(tx, generation); err != nil {
 			return err

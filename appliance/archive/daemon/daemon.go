@@ -140,11 +140,8 @@ func New(ctx context.Context, o Options) (*Daemon, error) {
 		runners: map[uuid.UUID]*keeper{}, slots: map[string]chan struct{}{}, probers: map[routeKey]*keeper{}, passages: map[routeKey]*passage{},
 		hashing: map[string]*queuedReading{}, hasher: make(chan struct{}, 1), surveyor: make(chan struct{}, 1),
 		diskNews: make(chan struct{}, 1), outboxNews: make(chan struct{}, 1)}
-	err := o.Store.View(ctx, func(tx store.Reader) (err error) {
-		d.id, err = selectIdentity(tx)
-		return err
-	})
-	if err != nil {
+	var err error
+	if d.id, err = load(ctx, d, selectIdentity); err != nil {
 		return nil, err
 	}
 	d.machine = Machine{ClientID: d.id.ClientID.String(), Role: o.Role, Capabilities: d.capabilities(), MaxJobs: int(o.Offer.GetMaxActiveCursors())}
@@ -184,11 +181,7 @@ func unlessEnded(ctx context.Context, err error) error {
 func (d *Daemon) Run(ctx context.Context) error {
 	d.ctx, d.cancel = context.WithCancelCause(ctx)
 	defer d.cancel(nil)
-	var working []uuid.UUID
-	err := d.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		working, err = workingJobs(tx)
-		return err
-	})
+	working, err := load(ctx, d, workingJobs)
 	if err != nil {
 		return unlessEnded(ctx, err)
 	}

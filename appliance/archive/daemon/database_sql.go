@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"google.golang.org/protobuf/proto"
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
@@ -81,25 +80,6 @@ func prepareDatabase(ctx context.Context, db *store.DB, client uuid.UUID) error 
 func exec(tx *store.Tx, query string, args ...any) error {
 	_, err := tx.Exec(query, args...)
 	return err
-}
-
-var deterministic = proto.MarshalOptions{Deterministic: true}
-
-// encode gives the stored form of a message.
-func encode(m proto.Message) ([]byte, error) {
-	b, err := deterministic.Marshal(m)
-	if err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "a message cannot be stored")
-	}
-	return b, nil
-}
-
-// decode reads a stored message.
-func decode(b []byte, into proto.Message) error {
-	if err := proto.Unmarshal(b, into); err != nil {
-		return fault.Wrap(fault.Corrupt, err, "a stored message cannot be read")
-	}
-	return nil
 }
 
 // deleteExpired deletes what is kept only to recognise repetitions: ended jobs with all that belongs to them, and

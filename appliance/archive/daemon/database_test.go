@@ -69,14 +69,14 @@ func TestIdentity(t *testing.T) {
 	}
 	update(t, db, func(tx *store.Tx) error {
 		return errors.Join(setLastGeneration(tx, 7), setLastGeneration(tx, 5), setInventory(tx, 4, "token"),
-			setReconnect(tx, Reconnect{Initial: time.Second, Cap: time.Minute, StableReset: time.Hour, MaxActiveCursors: 99}))
+			setReconnect(tx, Reconnect{Initial: time.Second, Cap: time.Minute, StableReset: time.Hour}))
 	})
 	if err := db.Close(); err != nil {
 		t.Fatal(err)
 	}
 	again := view(t, open(t, uuid.Nil, store.Options{Path: path}), selectIdentity)
 	first.LastGeneration, first.InventoryRevision, first.InventoryToken = 7, 4, "token"
-	first.Reconnect = Reconnect{Initial: time.Second, Cap: time.Minute, StableReset: time.Hour, MaxActiveCursors: 99}
+	first.Reconnect = Reconnect{Initial: time.Second, Cap: time.Minute, StableReset: time.Hour}
 	if again != first {
 		t.Errorf("opened again: %+v, want %+v", again, first)
 	}

@@ -11,8 +11,8 @@ func selectIdentity(tx store.Reader) (Identity, error) {
 	var i Identity
 	var initial, ceiling, stable int64
 	err := tx.QueryRow(`SELECT client_id, state_epoch, last_generation, inventory_revision, inventory_token,
-		reconnect_initial, reconnect_cap, stable_reset, max_active_cursors FROM identity`).Scan(&i.ClientID, &i.Epoch,
-		&i.LastGeneration, &i.InventoryRevision, &i.InventoryToken, &initial, &ceiling, &stable, &i.Reconnect.MaxActiveCursors)
+		reconnect_initial, reconnect_cap, stable_reset FROM identity`).Scan(&i.ClientID, &i.Epoch,
+		&i.LastGeneration, &i.InventoryRevision, &i.InventoryToken, &initial, &ceiling, &stable)
 	i.Reconnect.Initial = time.Duration(initial) * time.Microsecond
 	i.Reconnect.Cap = time.Duration(ceiling) * time.Microsecond
 	i.Reconnect.StableReset = time.Duration(stable) * time.Microsecond
@@ -26,8 +26,8 @@ func setLastGeneration(tx *store.Tx, generation uint64) error {
 
 // setReconnect stores what control said about coming back.
 func setReconnect(tx *store.Tx, r Reconnect) error {
-	return exec(tx, "UPDATE identity SET reconnect_initial = ?, reconnect_cap = ?, stable_reset = ?, max_active_cursors = ?",
-		r.Initial.Microseconds(), r.Cap.Microseconds(), r.StableReset.Microseconds(), int64(r.MaxActiveCursors))
+	return exec(tx, "UPDATE identity SET reconnect_initial = ?, reconnect_cap = ?, stable_reset = ?",
+		r.Initial.Microseconds(), r.Cap.Microseconds(), r.StableReset.Microseconds())
 }
 
 // setInventory stores the inventory's revision and the change token it stands for.

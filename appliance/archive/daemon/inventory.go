@@ -225,11 +225,7 @@ func (d *Daemon) Rescan(ctx context.Context) (*backend.Listing, uint64, error) {
 }
 
 func (d *Daemon) inventoryRevision(ctx context.Context) (uint64, error) {
-	var id Identity
-	err := d.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		id, err = selectIdentity(tx)
-		return err
-	})
+	id, err := load(ctx, d, selectIdentity)
 	return id.InventoryRevision, err
 }
 

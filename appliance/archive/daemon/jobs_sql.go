@@ -3,6 +3,7 @@ package daemon
 import (
 	"github.com/google/uuid"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/jobsql"
 	"signalbox/appliance/kit/fault"
@@ -12,16 +13,10 @@ import (
 const jobColumns = `job_id, definition, definition_sha256, role, revision, sequence, confirmed_revision, confirmed_sequence,
 	trimmed_through, state, committed, commit_evidence_sha256, undone, ended, closing, ended_at`
 
-func scanJob(row *store.Row) (JobRow, error) {
-	var j JobRow
-	var definition []byte
-	var role, state int32
-	if err := row.Scan(&j.ID, &definition, &j.Digest, &role, &j.Revision, &j.Sequence, &j.ConfirmedRevision, &j.ConfirmedSequence,
-		&j.TrimmedThrough, &state, &j.Committed, &j.CommitEvidenceSHA256, &j.Undone, &j.Ended, &j.Closing, &j.EndedAt); err != nil {
-		return j, err
-	}
-	j.Role, j.State, j.Definition = pb.ParticipantRole(role), pb.JobState(state), &pb.JobDefinition{}
-	return j, decode(definition, j.Definition)
+func scanJob(row *store.Row) (j JobRow, err error) {
+	err = row.Scan(&j.ID, archive.Column(&j.Definition), &j.Digest, &j.Role, &j.Revision, &j.Sequence, &j.ConfirmedRevision, &j.ConfirmedSequence,
+		&j.TrimmedThrough, &j.State, &j.Committed, &j.CommitEvidenceSHA256, &j.Undone, &j.Ended, &j.Closing, &j.EndedAt)
+	return j, err
 }
 
 // selectJob returns a job.
@@ -50,12 +45,8 @@ func closingJobs(tx store.Reader) ([]uuid.UUID, error) {
 
 // InsertJob stores a new job.
 func InsertJob(tx *store.Tx, j JobRow) error {
-	definition, err := encode(j.Definition)
-	if err != nil {
-		return err
-	}
 	return exec(tx, "INSERT INTO jobs("+jobColumns+") VALUES(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
-		j.ID, definition, j.Digest, int64(j.Role), int64(j.Revision), int64(j.Sequence), int64(j.ConfirmedRevision),
+		j.ID, archive.Column(&j.Definition), j.Digest, int64(j.Role), int64(j.Revision), int64(j.Sequence), int64(j.ConfirmedRevision),
 		int64(j.ConfirmedSequence), int64(j.TrimmedThrough), int64(j.State), j.Committed, j.CommitEvidenceSHA256, j.Undone, j.Ended,
 		j.Closing, j.EndedAt)
 }
@@ -74,11 +65,8 @@ func updateJob(tx *store.Tx, j JobRow) error {
 
 const leaseColumns = "command_id, job_id, kind, step, attempt, state, started, end_sequence"
 
-func scanLease(row *store.Row) (Lease, error) {
-	var l Lease
-	var step, state int32
-	err := row.Scan(&l.CommandID, &l.JobID, &l.Kind, &step, &l.Attempt, &state, &l.Started, &l.EndSequence)
-	l.Step, l.State = pb.JobStep(step), pb.LeaseState(state)
+func scanLease(row *store.Row) (l Lease, err error) {
+	err = row.Scan(&l.CommandID, &l.JobID, &l.Kind, &l.Step, &l.Attempt, &l.State, &l.Started, &l.EndSequence)
 	return l, err
 }
 
@@ -110,13 +98,11 @@ func settleCancelled(tx *store.Tx, cancel Lease) error {
 // selectCommitRecord returns the job's commit record, nil when there is none.
 func selectCommitRecord(tx store.Reader, job uuid.UUID) (*CommitRecord, error) {
 	var c CommitRecord
-	var step int32
 	err := tx.QueryRow("SELECT commit_id, step, verify_sha256, action FROM commit_records WHERE job_id = ?", job).
-		Scan(&c.CommitID, &step, &c.VerifyEvidenceSHA256, &c.Action)
+		Scan(&c.CommitID, &c.Step, &c.VerifyEvidenceSHA256, &c.Action)
 	if ok, err := store.Found(err); !ok {
 		return nil, err
 	}
-	c.Step = pb.JobStep(step)
 	return &c, nil
 }
 

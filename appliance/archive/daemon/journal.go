@@ -56,11 +56,7 @@ func (j *journal) Put(ctx context.Context, entries ...JournalEntry) error {
 func (j *journal) List(ctx context.Context, fn func(JournalEntry) bool, steps ...pb.JobStep) error {
 	var after *JournalEntry
 	for {
-		var page []JournalEntry
-		err := j.d.o.Store.View(ctx, func(tx store.Reader) (err error) {
-			page, err = JournalPage(tx, j.job, after, journalPage)
-			return err
-		})
+		page, err := load(ctx, j.d, func(tx store.Reader) ([]JournalEntry, error) { return JournalPage(tx, j.job, after, journalPage) })
 		if err != nil {
 			return err
 		}

@@ -14,13 +14,11 @@ const journalColumns = `step, idx, name, root_id, temp_name, temp_root_id, metho
 
 func scanEntry(row *store.Row) (JournalEntry, error) {
 	var e JournalEntry
-	var step, method int32
 	var device, inode []byte
-	if err := row.Scan(&step, &e.Index, &e.Name, &e.RootID, &e.TempName, &e.TempRootID, &method, &device, &inode, &e.Size, &e.MtimeNs,
+	if err := row.Scan(&e.Step, &e.Index, &e.Name, &e.RootID, &e.TempName, &e.TempRootID, &e.Method, &device, &inode, &e.Size, &e.MtimeNs,
 		&e.SHA256, &e.State, &e.Detail, &e.CtimeNs); err != nil {
 		return e, err
 	}
-	e.Step, e.Method = pb.JobStep(step), pb.MaterializeMethod(method)
 	if len(device) != 8 || len(inode) != 8 {
 		return e, fault.New(fault.Corrupt, "a journal entry has no device or inode")
 	}

@@ -5,34 +5,26 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 
-func scanEvent(row *store.Row) (OutboxEvent, error) {
-	var o OutboxEvent
-	var event []byte
-	if err := row.Scan(&event, &o.Sent, &o.Acked); err != nil {
-		return o, err
-	}
-	o.Event = &pb.JobEvent{}
-	return o, decode(event, o.Event)
-}
-
-func queryEvents(tx store.Reader, query string, args ...any) ([]OutboxEvent, error) {
-	return store.All(tx, scanEvent, query, args...)
+func scanEvent(row *store.Row) (o OutboxEvent, err error) {
+	err = row.Scan(archive.Column(&o.Event), &o.Sent, &o.Acked)
+	return o, err
 }
 
 // selectEvents returns up to limit events of the job from the sequence on, ascending.
 func selectEvents(tx store.Reader, job uuid.UUID, from uint64, limit int) ([]OutboxEvent, error) {
-	return queryEvents(tx, "SELECT event, sent, acked FROM outbox WHERE job_id = ? AND sequence >= ? ORDER BY sequence LIMIT ?",
+	return store.All(tx, scanEvent, "SELECT event, sent, acked FROM outbox WHERE job_id = ? AND sequence >= ? ORDER BY sequence LIMIT ?",
 		job, int64(from), limit)
 }
 
 // unackedEvents returns up to limit events that control has not confirmed, from the sequence on, ascending.
 func unackedEvents(tx store.Reader, job uuid.UUID, from uint64, limit int) ([]OutboxEvent, error) {
-	return queryEvents(tx, "SELECT event, sent, acked FROM outbox WHERE job_id = ? AND sequence >= ? AND acked = 0 ORDER BY sequence LIMIT ?",
+	return store.All(tx, scanEvent, "SELECT event, sent, acked FROM outbox WHERE job_id = ? AND sequence >= ? AND acked = 0 ORDER BY sequence LIMIT ?",
 		job, int64(from), limit)
 }
 
@@ -82,44 +74,19 @@ func selectBacklogs(tx store.Reader) ([]backlog, error) {
 
 // insertEvent stores a new event.
 func insertEvent(tx *store.Tx, e *pb.JobEvent) error {
-	job, command, err := eventIDs(e)
-	if err != nil {
-		return err
-	}
-	b, err := encode(e)
-	if err != nil {
-		return err
-	}
 	return exec(tx, "INSERT INTO outbox(job_id, sequence, command_id, kind, step, event, sent, acked) VALUES(?, ?, ?, ?, ?, ?, 0, 0)",
-		job, int64(e.GetSequence()), command, int64(e.GetKind()), int64(e.GetStep()), b)
+		uuid.MustParse(e.GetJobId()), e.GetSequence(), uuid.MustParse(e.GetCommandId()), e.GetKind(), e.GetStep(), archive.Column(&e))
 }
 
 // replaceEvent replaces an event that was never sent; Conflict when it was.
 func replaceEvent(tx *store.Tx, e *pb.JobEvent) error {
-	job, _, err := eventIDs(e)
-	if err != nil {
-		return err
-	}
-	b, err := encode(e)
-	if err != nil {
-		return err
-	}
-	res, err := tx.Exec("UPDATE outbox SET event = ? WHERE job_id = ? AND sequence = ? AND kind = ? AND sent = 0", b, job,
+	job := uuid.MustParse(e.GetJobId())
+	res, err := tx.Exec("UPDATE outbox SET event = ? WHERE job_id = ? AND sequence = ? AND kind = ? AND sent = 0", archive.Column(&e), job,
 		int64(e.GetSequence()), int64(e.GetKind()))
 	if err == nil && res.RowsAffected() == 0 {
 		return fault.New(fault.Conflict, "event %d of job %s was sent and cannot change", e.GetSequence(), job)
 	}
 	return err
-}
-
-func eventIDs(e *pb.JobEvent) (job, command uuid.UUID, err error) {
-	if job, err = uuid.Parse(e.GetJobId()); err == nil {
-		command, err = uuid.Parse(e.GetCommandId())
-	}
-	if err != nil {
-		return job, command, fault.Wrap(fault.Internal, err, "an event without its UUIDs")
-	}
-	return job, command, nil
 }
 
 // markSent marks the events as sent, before their bytes leave: from then on they do not change.

@@ -27,8 +27,6 @@ type Reconnect struct {
 	Initial     time.Duration
 	Cap         time.Duration
 	StableReset time.Duration
-	// MaxActiveCursors is the limit last negotiated.
-	MaxActiveCursors uint32
 }
 
 // StoredCommand is a command with the answer it was given.

@@ -102,11 +102,7 @@ func addRouteUpdate(tx *store.Tx, row *RouteRow, state pb.RouteState, probe *pb.
 
 // resumeRoutes takes up the routes of earlier processes.
 func (d *Daemon) resumeRoutes(ctx context.Context) error {
-	var rows []RouteRow
-	err := d.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		rows, err = selectRoutes(tx)
-		return err
-	})
+	rows, err := load(ctx, d, selectRoutes)
 	for _, r := range rows {
 		if r.State != pb.RouteState_ROUTE_STATE_REMOVED {
 			d.probe(r.key())

@@ -142,12 +142,8 @@ func (d *Daemon) job(w *work) *Job {
 		j.Route, j.RouteSide = w.route.Route, w.route.Side
 	}
 	j.JournalOf = func(id uuid.UUID) Journal { return &journal{d: d, job: id} }
-	j.Evidence = func(ctx context.Context, step pb.JobStep) (e *pb.StepEvidence, err error) {
-		err = d.o.Store.View(ctx, func(tx store.Reader) (err error) {
-			e, err = stepEvidence(tx, w.row.ID, step)
-			return err
-		})
-		return e, err
+	j.Evidence = func(ctx context.Context, step pb.JobStep) (*pb.StepEvidence, error) {
+		return load(ctx, d, func(tx store.Reader) (*pb.StepEvidence, error) { return stepEvidence(tx, w.row.ID, step) })
 	}
 	return j
 }

@@ -12,7 +12,6 @@ import (
 	"signalbox/appliance/kit/date"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/loop"
-	"signalbox/store"
 )
 
 // session is one registered connection. Its reader handles frames one by one; the other goroutines beat, deliver the
@@ -192,11 +191,7 @@ func (s *session) sendHeartbeat() error {
 
 // outboxDepth is the number of unconfirmed events; the last known one when the database does not answer.
 func (d *Daemon) outboxDepth(ctx context.Context) uint32 {
-	var n uint64
-	err := d.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		n, err = outboxDepth(tx)
-		return err
-	})
+	n, err := load(ctx, d, outboxDepth)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if err == nil {
