@@ -21,8 +21,6 @@ const (
 	source   = pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE
 	target   = pb.ParticipantRole_PARTICIPANT_ROLE_TARGET
 	nobody   = pb.ParticipantRole_PARTICIPANT_ROLE_UNSPECIFIED
-	shared   = pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY
-	rsync    = pb.RouteKind_ROUTE_KIND_RSYNC_SSH
 )
 
 // TestPlans holds the plans to the table of archive 3.1.
@@ -45,8 +43,8 @@ func TestPlans(t *testing.T) {
 		var sum uint32
 		for i, p := range plan {
 			sum += p.Weight
-			if p.Step != want[i].step || p.Weight != want[i].weight || archive.Executor(p.Step, shared) != want[i].by {
-				t.Errorf("%s step %d: %+v by %s, want %+v", op, i, p, archive.Executor(p.Step, shared), want[i])
+			if p.Step != want[i].step || p.Weight != want[i].weight || archive.Executor(p.Step) != want[i].by {
+				t.Errorf("%s step %d: %+v by %s, want %+v", op, i, p, archive.Executor(p.Step), want[i])
 			}
 			if at, ok := archive.Position(op, p.Step); !ok || at != i || archive.StepAt(op, i) != p.Step {
 				t.Errorf("%s: the position of %s is %d", op, p.Step, at)
@@ -59,15 +57,11 @@ func TestPlans(t *testing.T) {
 			t.Errorf("%s has a step outside its plan", op)
 		}
 	}
-	if archive.Plan(0) != nil || archive.Roles(0) != nil || archive.Executor(0, shared) != nobody {
+	if archive.Plan(0) != nil || archive.Roles(0) != nil || archive.Executor(0) != nobody {
 		t.Error("an unknown operation has a plan")
 	}
 	if _, ok := archive.Position(adopt, pb.JobStep_JOB_STEP_STAGE); ok {
 		t.Error("ADOPT has no STAGE")
-	}
-	if archive.Executor(pb.JobStep_JOB_STEP_TRANSFER, rsync) != target || archive.Executor(pb.JobStep_JOB_STEP_TRANSFER, pb.RouteKind_ROUTE_KIND_SYNCTHING) != target ||
-		archive.Executor(pb.JobStep_JOB_STEP_TRANSFER, 0) != nobody {
-		t.Error("the carrier does not follow the route's kind")
 	}
 	if len(archive.Roles(adopt)) != 1 || len(archive.Roles(transfer)) != 2 || len(archive.Roles(evict)) != 2 {
 		t.Error("participants")
@@ -83,13 +77,13 @@ func TestEveryValueOfTheSchemaIsHandled(t *testing.T) {
 		}
 	}
 	for n := range pb.JobStep_name {
-		if s := pb.JobStep(n); n != 0 && archive.Executor(s, shared) == nobody {
+		if s := pb.JobStep(n); n != 0 && archive.Executor(s) == nobody {
 			t.Errorf("%s has no executor", s)
 		}
 	}
 	for n := range pb.RouteKind_name {
-		if k := pb.RouteKind(n); n != 0 && (archive.Carrier(k) == nobody || archive.RouteCapability(k) == "") {
-			t.Errorf("%s has no carrier or capability", k)
+		if k := pb.RouteKind(n); n != 0 && !slices.Contains(archive.Capabilities(), archive.RouteCapability(k)) {
+			t.Errorf("%s has no capability", k)
 		}
 	}
 	fields := (&pb.Command{}).ProtoReflect().Descriptor().Oneofs().ByName("operation").Fields()

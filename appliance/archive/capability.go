@@ -68,19 +68,8 @@ func Capabilities() []string { return slices.Clone(capabilities) }
 
 // RouteCapability returns the capability that gates routes of the kind, "" for an unknown one.
 func RouteCapability(kind pb.RouteKind) string {
-	switch kind {
-	case pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY:
-		return CapRouteSharedDirectory
-	case pb.RouteKind_ROUTE_KIND_RSYNC_SSH:
-		return CapRouteRsyncSSH
-	case pb.RouteKind_ROUTE_KIND_SYNCTHING:
-		return CapRouteSyncthing
-	case pb.RouteKind_ROUTE_KIND_DIRECT:
-		return CapRouteDirect
-	case pb.RouteKind_ROUTE_KIND_RELAYED:
-		return CapRouteRelayed
-	case pb.RouteKind_ROUTE_KIND_AUTOMATIC:
-		return CapRouteAutomatic
+	if word := Word(kind); word != "" {
+		return "route." + word
 	}
 	return ""
 }

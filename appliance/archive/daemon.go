@@ -2,6 +2,7 @@ package archive
 
 import (
 	"github.com/google/uuid"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "signalbox/appliance/archive/archivepb"
 )
@@ -60,44 +61,22 @@ const (
 	ScrubCopies        CommandKind = 30
 )
 
-var commandNames = map[CommandKind]string{AssignJob: "assign_job", ExecuteStep: "execute_step", CancelJob: "cancel_job",
-	ReconcileJob: "reconcile_job", InventoryQuery: "inventory_query", RequestJobSnapshot: "request_job_snapshot",
-	CreateRoute: "create_route", UpdateRoute: "update_route", RemoveRoute: "remove_route", CloseJob: "close_job",
-	ScrubCopies: "scrub_copies"}
+func operations() protoreflect.OneofDescriptor {
+	return (*pb.Command)(nil).ProtoReflect().Descriptor().Oneofs().ByName("operation")
+}
 
 // String returns the name of the operation as in the schema.
 func (k CommandKind) String() string {
-	if s := commandNames[k]; s != "" {
-		return s
+	if field := operations().Fields().ByNumber(protoreflect.FieldNumber(k)); field != nil {
+		return string(field.Name())
 	}
 	return "unknown"
 }
 
 // KindOf returns the operation of a command, 0 when none is set.
 func KindOf(c *pb.Command) CommandKind {
-	switch c.GetOperation().(type) {
-	case *pb.Command_AssignJob:
-		return AssignJob
-	case *pb.Command_ExecuteStep:
-		return ExecuteStep
-	case *pb.Command_CancelJob:
-		return CancelJob
-	case *pb.Command_ReconcileJob:
-		return ReconcileJob
-	case *pb.Command_InventoryQuery:
-		return InventoryQuery
-	case *pb.Command_RequestJobSnapshot:
-		return RequestJobSnapshot
-	case *pb.Command_CreateRoute:
-		return CreateRoute
-	case *pb.Command_UpdateRoute:
-		return UpdateRoute
-	case *pb.Command_RemoveRoute:
-		return RemoveRoute
-	case *pb.Command_CloseJob:
-		return CloseJob
-	case *pb.Command_ScrubCopies:
-		return ScrubCopies
+	if field := c.ProtoReflect().WhichOneof(operations()); field != nil {
+		return CommandKind(field.Number())
 	}
 	return 0
 }

@@ -10,10 +10,7 @@ import (
 
 // LinkID is the resource ID of a symbolic link at the top of a root. It differs from that of a folder of the same name, so a folder
 // that a link has replaced is gone.
-func LinkID(rootID, name string) string {
-	sum := sha256.Sum256([]byte(rootID + "\x00" + name + "/"))
-	return fmt.Sprintf("tree:%x", sum[:20])
-}
+func LinkID(rootID, name string) string { return FolderID(rootID, name+"/") }
 
 // IsLink reports a link that is listed as a tree.
 func IsLink(s *pb.ResourceSummary) bool {

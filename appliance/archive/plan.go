@@ -45,25 +45,12 @@ func Position(op pb.JobOperation, step pb.JobStep) (int, bool) {
 	return 0, false
 }
 
-// Carrier returns the participant that executes TRANSFER over a route of the kind (archive 6.1), UNSPECIFIED
-// for an unknown kind.
-func Carrier(kind pb.RouteKind) pb.ParticipantRole {
-	switch kind {
-	case pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY, pb.RouteKind_ROUTE_KIND_SYNCTHING, pb.RouteKind_ROUTE_KIND_DIRECT,
-		pb.RouteKind_ROUTE_KIND_RELAYED, pb.RouteKind_ROUTE_KIND_AUTOMATIC, pb.RouteKind_ROUTE_KIND_RSYNC_SSH:
-		return pb.ParticipantRole_PARTICIPANT_ROLE_TARGET
-	}
-	return pb.ParticipantRole_PARTICIPANT_ROLE_UNSPECIFIED
-}
-
-// Executor returns the participant that executes a step (archive 3.1); kind matters for TRANSFER only.
-func Executor(step pb.JobStep, kind pb.RouteKind) pb.ParticipantRole {
+// Executor returns the participant that executes a step (archive 3.1).
+func Executor(step pb.JobStep) pb.ParticipantRole {
 	switch step {
 	case pb.JobStep_JOB_STEP_STAGE, pb.JobStep_JOB_STEP_RELEASE, pb.JobStep_JOB_STEP_PURGE, pb.JobStep_JOB_STEP_RESTORE:
 		return pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE
-	case pb.JobStep_JOB_STEP_TRANSFER:
-		return Carrier(kind)
-	case pb.JobStep_JOB_STEP_MATERIALIZE, pb.JobStep_JOB_STEP_VERIFY, pb.JobStep_JOB_STEP_COMMIT:
+	case pb.JobStep_JOB_STEP_TRANSFER, pb.JobStep_JOB_STEP_MATERIALIZE, pb.JobStep_JOB_STEP_VERIFY, pb.JobStep_JOB_STEP_COMMIT:
 		return pb.ParticipantRole_PARTICIPANT_ROLE_TARGET
 	}
 	return pb.ParticipantRole_PARTICIPANT_ROLE_UNSPECIFIED

@@ -120,13 +120,6 @@ func readNamed(tx store.Reader, c *pb.Command, f *Facts) error {
 }
 
 func readRouteFacts(tx store.Reader, c *pb.Command, active []JobRow, f *Facts) error {
-	if f.Job != nil {
-		kind, err := routeKind(tx, f.Job.Row)
-		if err != nil {
-			return err
-		}
-		f.RouteKind = kind
-	}
 	text, side := routeOf(c)
 	id, err := uuid.Parse(text)
 	if err != nil {
@@ -145,19 +138,6 @@ func readRouteFacts(tx store.Reader, c *pb.Command, active []JobRow, f *Facts) e
 		}
 	}
 	return nil
-}
-
-// routeKind returns the kind of the job's route, unset while it is unknown here.
-func routeKind(tx store.Reader, row JobRow) (pb.RouteKind, error) {
-	id, err := uuid.Parse(row.Definition.GetRouteId())
-	if err != nil {
-		return pb.RouteKind_ROUTE_KIND_UNSPECIFIED, nil
-	}
-	r, ok, err := selectRoute(tx, id, row.Role)
-	if err != nil || !ok {
-		return pb.RouteKind_ROUTE_KIND_UNSPECIFIED, err
-	}
-	return r.Route.GetKind(), nil
 }
 
 // apply writes what the decision changes.

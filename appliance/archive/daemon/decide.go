@@ -43,8 +43,6 @@ type Facts struct {
 	ActiveJobs int
 	// Named holds the leases that a ReconcileJob names and that exist, of any job.
 	Named map[uuid.UUID]Lease
-	// RouteKind is the kind of the job's route; unset while the route is unknown here.
-	RouteKind pb.RouteKind
 
 	// OpenQueries counts the inventory answers at work.
 	OpenQueries int
@@ -256,7 +254,7 @@ func decideExecute(c *pb.Command, x *pb.ExecuteStepCommand, f Facts) Outcome {
 		}
 		return rejected(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "the job is %s here", stateName(row.State))
 	}
-	if why := executes(row, x.GetStep(), f.RouteKind); why != "" {
+	if why := executes(row, x.GetStep()); why != "" {
 		return rejected(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "execute_step.step: %s", why)
 	}
 	o := accepted()

@@ -15,14 +15,11 @@ const (
 )
 
 // executes says why the participant does not execute the step; "" when it does.
-func executes(row JobRow, step pb.JobStep, kind pb.RouteKind) string {
+func executes(row JobRow, step pb.JobStep) string {
 	if _, ok := archive.Position(row.Definition.GetOperation(), step); !ok {
 		return "is no step of the job's plan"
 	}
-	if step == pb.JobStep_JOB_STEP_TRANSFER && kind == pb.RouteKind_ROUTE_KIND_UNSPECIFIED {
-		return "" // the step itself finds out that the route is not there
-	}
-	if archive.Executor(step, kind) != row.Role {
+	if archive.Executor(step) != row.Role {
 		return "the other participant executes it"
 	}
 	return ""

@@ -102,7 +102,7 @@ func testID(n int) uuid.UUID {
 // input builds the input of a class: a TRANSFER seen at its target, with MATERIALIZE or COMMIT active.
 func (c class) input() Input {
 	pos := positions[c.position]
-	j := Job{ID: testID(1), Operation: pb.JobOperation_JOB_OPERATION_TRANSFER, Carrier: target, Definition: definitionA, State: c.state, Kept: c.kept,
+	j := Job{ID: testID(1), Operation: pb.JobOperation_JOB_OPERATION_TRANSFER, Definition: definitionA, State: c.state, Kept: c.kept,
 		Wait: c.wait, Position: Position{5, 9}, Completed: 2, Allowance: archive.StepAttempts, EndedByPerson: c.person, RetentionOver: true,
 		VerifyFresh: true}
 	if c.winding() {

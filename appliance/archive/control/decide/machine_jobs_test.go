@@ -15,7 +15,7 @@ import (
 // jobIn is a TRANSFER with both daemons online and decided, in a state, as it usually is there. MATERIALIZE is active at the
 // target under an open lease.
 func jobIn(state pb.JobState) Job {
-	j := Job{ID: testID(1), Operation: pb.JobOperation_JOB_OPERATION_TRANSFER, Carrier: target, Definition: definitionA, Cleanup: discardFiles,
+	j := Job{ID: testID(1), Operation: pb.JobOperation_JOB_OPERATION_TRANSFER, Definition: definitionA, Cleanup: discardFiles,
 		State: state, Position: Position{5, 9}, Completed: 2, StepAttempt: 1, Allowance: archive.StepAttempts, RetentionOver: true, VerifyFresh: true}
 	party := func(role pb.ParticipantRole, at Position) Participant {
 		return Participant{Role: role, Online: true, Decided: true, Assigned: true, State: assigned, Position: at, Registered: true}

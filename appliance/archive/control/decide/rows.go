@@ -58,17 +58,6 @@ func (j *Job) roles() []pb.ParticipantRole {
 	return out
 }
 
-// executor returns the participant that executes a step.
-func (j *Job) executor(step pb.JobStep) pb.ParticipantRole {
-	if step == pb.JobStep_JOB_STEP_TRANSFER {
-		if j.Carrier == source {
-			return source
-		}
-		return target
-	}
-	return archive.Executor(step, 0)
-}
-
 // assignSent reports whether an AssignJob may have reached the participant.
 func (j *Job) assignSent(role pb.ParticipantRole) bool {
 	return slices.ContainsFunc(j.Commands, func(r Command) bool {

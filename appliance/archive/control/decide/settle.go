@@ -115,7 +115,7 @@ func NextStep(j *Job) (pb.JobStep, pb.ParticipantRole, bool) {
 	if step == purge && j.StartsCopy {
 		step = verify
 	}
-	return step, j.executor(step), true
+	return step, archive.Executor(step), true
 }
 
 // NextWindDown returns the participant that the CancelJob goes to, one at a time (archive 3.4): first the one whose step is active,

@@ -33,17 +33,15 @@ type sim struct {
 func newSim(seed uint64, trace bool) *sim {
 	s := &sim{rng: rand.New(rand.NewPCG(seed, 1)), trace: trace, world: &world{done: map[pb.JobStep]int{}, ran: map[uuid.UUID]int{}, undone: map[pb.ParticipantRole]int{}}} //nolint:gosec // a simulation
 	id := s.id()
-	op, carrier := pb.JobOperation_JOB_OPERATION_TRANSFER, target
+	op := pb.JobOperation_JOB_OPERATION_TRANSFER
 	switch s.rng.IntN(4) {
 	case 0:
 		op = pb.JobOperation_JOB_OPERATION_EVICT
 	case 1:
 		op = pb.JobOperation_JOB_OPERATION_ADOPT
-	case 2:
-		carrier = source
 	}
 	s.restore = s.rng.IntN(2) == 0
-	j := Job{ID: id, Operation: op, Carrier: carrier, State: pending, Cleanup: discardFiles, Allowance: archive.StepAttempts, SourceRestores: seed%4 != 0}
+	j := Job{ID: id, Operation: op, State: pending, Cleanup: discardFiles, Allowance: archive.StepAttempts, SourceRestores: seed%4 != 0}
 	for _, r := range archive.Roles(op) {
 		j.Parties[r-1].Role = r
 	}

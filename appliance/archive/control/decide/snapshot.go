@@ -214,7 +214,7 @@ func (v *snapshotCheck) finish(p *Participant, fresh int) string {
 		return "the events do not lead to the cursor"
 	}
 	for step, stored := range v.known.Evidence {
-		if v.job.executor(step) != v.role {
+		if archive.Executor(step) != v.role {
 			continue
 		}
 		for _, e := range v.s.Evidence {

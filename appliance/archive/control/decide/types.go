@@ -110,11 +110,10 @@ type Participant struct {
 type Job struct {
 	ID          uuid.UUID
 	Operation   pb.JobOperation
-	Carrier     pb.ParticipantRole // executor of TRANSFER, by the route's kind
-	Move        bool               // a TRANSFER that an EVICT is to follow
-	Placeholder bool               // made for a job that only a daemon knew (archive 4.2 rows 2, 3)
-	Definition  string             // digest; "" before ASSIGNING and in a placeholder
-	Cleanup     pb.CleanupPolicy   // of the definition's policies
+	Move        bool             // a TRANSFER that an EVICT is to follow
+	Placeholder bool             // made for a job that only a daemon knew (archive 4.2 rows 2, 3)
+	Definition  string           // digest; "" before ASSIGNING and in a placeholder
+	Cleanup     pb.CleanupPolicy // of the definition's policies
 
 	State   pb.JobState
 	Kept    pb.JobState   // WAITING: the state it returns to

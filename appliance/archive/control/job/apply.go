@@ -297,7 +297,11 @@ func (jt *jobTx) execute(a decide.Execute) error {
 	if notBefore.IsZero() {
 		notBefore = jt.tx.Now()
 	}
-	step, err := executeStep(jt.row.Definition, a.Step, a.Attempt, proofs, notBefore)
+	proven := map[pb.JobStep]archive.Proof{}
+	for step, p := range proofs {
+		proven[step] = archive.Proof{Message: p.Message, SHA256: p.SHA256}
+	}
+	step, err := archive.ExecuteStepCommand(jt.row.Definition, a.Step, a.Attempt, proven, notBefore)
 	if err != nil {
 		return err
 	}

@@ -206,7 +206,7 @@ func (jt *jobTx) actors(state pb.JobState) []pb.ParticipantRole {
 			}
 		}
 	case stateRunning, stateStalled:
-		role := jt.executor(jt.view.Step())
+		role := archive.Executor(jt.view.Step())
 		if jt.view.AwaitsTargetCheck() {
 			role = roleTarget
 		}

@@ -163,9 +163,6 @@ func (jt *jobTx) refresh() (err error) {
 	v.Committed, v.Undone, v.EndedByPerson = j.Committed, j.Undone, j.ByPerson
 	v.Restore, v.Intent, v.Move = j.Restore, j.Intent, j.Request.EvictAfter
 	v.OldCopy = !jt.hold.IsZero()
-	if v.Carrier, err = jt.carrier(); err != nil {
-		return err
-	}
 	if err := jt.lookUp(&v); err != nil {
 		return err
 	}
@@ -187,14 +184,6 @@ func (jt *jobTx) refresh() (err error) {
 	}
 	jt.view, jt.stale = v, false
 	return nil
-}
-
-func (jt *jobTx) carrier() (pb.ParticipantRole, error) {
-	if jt.row.RouteNo == 0 {
-		return roleNone, nil
-	}
-	kind, err := selectRouteKind(jt.rtx, jt.row.RouteNo)
-	return archive.Carrier(kind), err
 }
 
 // lookUp sets what does not follow from the rows of the job: whether its route is ready, and what depends on time, which is

@@ -49,11 +49,6 @@ func selectRouteNo(tx store.Reader, id uuid.UUID) (no int64, ok bool, err error)
 	return no, ok, err
 }
 
-func selectRouteKind(tx store.Reader, routeNo int64) (kind pb.RouteKind, err error) {
-	err = tx.QueryRow(`SELECT kind FROM archive_routes WHERE route_no = ?`, routeNo).Scan(&kind)
-	return kind, err
-}
-
 const eventSelect = `SELECT daemon_no, message FROM archive_events WHERE `
 
 func scanEvent(row *store.Row) (e Stored, err error) {

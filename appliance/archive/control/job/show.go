@@ -142,7 +142,7 @@ func (jt *jobTx) steps() ([]Step, error) {
 	}
 	var out []Step
 	for i, planned := range archive.Plan(jt.row.Operation) {
-		s := Step{Step: planned.Step, Weight: planned.Weight, State: StepPending, Role: jt.executor(planned.Step)}
+		s := Step{Step: planned.Step, Weight: planned.Weight, State: StepPending, Role: archive.Executor(planned.Step)}
 		switch {
 		case s.Step == pb.JobStep_JOB_STEP_PURGE && jt.row.Restore != decide.NoRestore:
 			s.Step = pb.JobStep_JOB_STEP_RESTORE
@@ -170,13 +170,6 @@ func (jt *jobTx) steps() ([]Step, error) {
 		out = append(out, s)
 	}
 	return out, nil
-}
-
-func (jt *jobTx) executor(step pb.JobStep) pb.ParticipantRole {
-	if step == pb.JobStep_JOB_STEP_TRANSFER {
-		return jt.view.Carrier
-	}
-	return archive.Executor(step, 0)
 }
 
 // Explanation is a job in plain words.

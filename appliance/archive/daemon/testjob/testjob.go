@@ -59,7 +59,7 @@ type run struct {
 	source, target *side
 	def            *pb.JobDefinition
 	route          *pb.Route
-	evidence       map[pb.JobStep]*pb.StepEvidence
+	evidence       map[pb.JobStep]archive.Proof
 }
 
 func (r *run) planTransfer(ctx context.Context, content *beneath.Root) error {
@@ -101,21 +101,25 @@ func (r *run) planEviction() {
 	d := proto.CloneOf(r.def)
 	d.JobId, d.ParentJobId, d.Operation = uuid.NewString(), r.def.JobId, pb.JobOperation_JOB_OPERATION_EVICT
 	d.RouteId, d.Baseline, d.Destination = "", nil, nil
-	d.Eviction = &pb.EvictionBasis{TargetCommit: r.evidence[pb.JobStep_JOB_STEP_COMMIT].GetCommit()}
+	d.Eviction = &pb.EvictionBasis{TargetCommit: r.evidence[pb.JobStep_JOB_STEP_COMMIT].Message.GetCommit()}
 	d.Policies.TrashRetention = durationpb.New(0)
 	r.def = d
 }
 
 // steps runs the job's plan and closes the job.
 func (r *run) steps(ctx context.Context) error {
-	r.evidence = map[pb.JobStep]*pb.StepEvidence{}
+	r.evidence = map[pb.JobStep]archive.Proof{}
 	source, target := r.job(r.source, pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE), r.job(r.target, pb.ParticipantRole_PARTICIPANT_ROLE_TARGET)
 	for _, p := range archive.Plan(r.def.GetOperation()) {
 		at, job := r.target, target
-		if archive.Executor(p.Step, r.route.GetKind()) == source.Role {
+		if archive.Executor(p.Step) == source.Role {
 			at, job = r.source, source
 		}
-		e, err := at.worker.Run(ctx, &daemon.Task{Job: job, CommandID: uuid.New(), Execute: r.command(p.Step), Progress: func(*pb.Progress) {},
+		command, err := archive.ExecuteStepCommand(r.def, p.Step, 1, r.evidence, r.def.GetCreatedAt().AsTime())
+		if err != nil {
+			return err
+		}
+		e, err := at.worker.Run(ctx, &daemon.Task{Job: job, CommandID: uuid.New(), Execute: command, Progress: func(*pb.Progress) {},
 			Confirmed: context.Cause, Commit: func(_ context.Context, record daemon.CommitRecord) error {
 				job.Record, job.Committed = &record, true
 				return nil
@@ -123,7 +127,7 @@ func (r *run) steps(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("step %s: %w", strings.TrimPrefix(p.Step.String(), "JOB_STEP_"), err)
 		}
-		r.evidence[p.Step] = e
+		r.evidence[p.Step] = archive.Proof{Message: e, SHA256: archive.EvidenceDigest(e)}
 	}
 	return errors.Join(r.source.worker.Close(ctx, source), r.target.worker.Close(ctx, target))
 }
@@ -132,39 +136,9 @@ func (r *run) job(s *side, role pb.ParticipantRole) *daemon.Job {
 	return &daemon.Job{ID: uuid.MustParse(r.def.JobId), ClientID: s.id, Definition: r.def, Digest: archive.DefinitionDigest(r.def), Route: r.route,
 		Role: role, RouteSide: role, Journal: &journal{},
 		Evidence: func(_ context.Context, step pb.JobStep) (*pb.StepEvidence, error) {
-			if archive.Executor(step, r.route.GetKind()) != role {
+			if archive.Executor(step) != role {
 				return nil, nil
 			}
-			return r.evidence[step], nil
+			return r.evidence[step].Message, nil
 		}}
-}
-
-func (r *run) command(step pb.JobStep) *pb.ExecuteStepCommand {
-	c := &pb.ExecuteStepCommand{Step: step, StepAttempt: 1}
-	staged, revision := r.evidence[pb.JobStep_JOB_STEP_STAGE].GetStage(), r.def.GetSourceContentRevision()
-	digest := func(of pb.JobStep) string {
-		if r.evidence[of] == nil {
-			return ""
-		}
-		return archive.EvidenceDigest(r.evidence[of])
-	}
-	switch step {
-	case pb.JobStep_JOB_STEP_STAGE:
-		c.Params = &pb.ExecuteStepCommand_Stage{Stage: &pb.StageParams{ExpectedContentRevision: revision}}
-	case pb.JobStep_JOB_STEP_TRANSFER:
-		c.Params = &pb.ExecuteStepCommand_Transfer{Transfer: &pb.TransferParams{ManifestSha256: staged.GetManifestSha256(), JobDir: staged.GetJobDir()}}
-	case pb.JobStep_JOB_STEP_MATERIALIZE:
-		c.Params = &pb.ExecuteStepCommand_Materialize{Materialize: &pb.MaterializeParams{ManifestSha256: staged.GetManifestSha256(), JobDir: staged.GetJobDir()}}
-	case pb.JobStep_JOB_STEP_VERIFY:
-		c.Params = &pb.ExecuteStepCommand_Verify{Verify: &pb.VerifyParams{ManifestSha256: staged.GetManifestSha256(),
-			MaterializeEvidenceSha256: digest(pb.JobStep_JOB_STEP_MATERIALIZE)}}
-	case pb.JobStep_JOB_STEP_COMMIT:
-		c.Params = &pb.ExecuteStepCommand_Commit{Commit: &pb.CommitParams{VerifyEvidenceSha256: digest(pb.JobStep_JOB_STEP_VERIFY)}}
-	case pb.JobStep_JOB_STEP_RELEASE:
-		c.Params = &pb.ExecuteStepCommand_Release{Release: &pb.ReleaseParams{TargetCommit: r.def.GetEviction().GetTargetCommit(),
-			ReverifyEvidenceSha256: digest(pb.JobStep_JOB_STEP_VERIFY), ExpectedContentRevision: revision}}
-	case pb.JobStep_JOB_STEP_PURGE:
-		c.Params = &pb.ExecuteStepCommand_Purge{Purge: &pb.PurgeParams{ReleaseEvidenceSha256: digest(pb.JobStep_JOB_STEP_RELEASE), NotBefore: r.def.GetCreatedAt()}}
-	}
-	return c
 }

@@ -439,7 +439,7 @@ func (r *rig) command(step pb.JobStep) *pb.ExecuteStepCommand {
 
 // where tells which machine does a step.
 func (r *rig) where(step pb.JobStep) *side {
-	if archive.Executor(step, r.route.GetKind()) == pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE {
+	if archive.Executor(step) == pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE {
 		return r.src
 	}
 	return r.dst

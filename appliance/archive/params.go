@@ -1,4 +1,4 @@
-package job
+package archive
 
 import (
 	"time"
@@ -9,13 +9,19 @@ import (
 	"signalbox/appliance/kit/fault"
 )
 
-// executeStep makes the command that starts a step, from the definition and the evidence of the steps before it.
+// Proof is the evidence of one completed step, with its EvidenceDigest.
+type Proof struct {
+	Message *pb.StepEvidence
+	SHA256  string
+}
+
+// ExecuteStepCommand makes the command that starts a step, from the definition and the evidence of the steps before it.
 // notBefore is for PURGE.
-func executeStep(def *pb.JobDefinition, step pb.JobStep, attempt uint32, proofs map[pb.JobStep]Proof, notBefore time.Time) (c *pb.ExecuteStepCommand, err error) {
+func ExecuteStepCommand(def *pb.JobDefinition, step pb.JobStep, attempt uint32, proofs map[pb.JobStep]Proof, notBefore time.Time) (c *pb.ExecuteStepCommand, err error) {
 	need := func(s pb.JobStep) Proof {
 		p, ok := proofs[s]
 		if !ok {
-			err = fault.New(fault.Internal, "%s of job %s needs the evidence of %s, which is not there", stepText(step), def.GetJobId(), stepText(s))
+			err = fault.New(fault.Internal, "%s of job %s needs the evidence of %s, which is not there", Word(step), def.GetJobId(), Word(s))
 		}
 		return p
 	}
