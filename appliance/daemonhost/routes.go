@@ -18,7 +18,7 @@ func (h *Host) routeKinds(roots []daemon.Root, shares []daemon.Share) map[pb.Rou
 	}
 	withWays := daemon.NewWays(roots, shares, ways, h.streams)
 	kinds := map[pb.RouteKind]daemon.RouteKind{
-		pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY: daemon.NewSharedDirectory(roots, shares),
+		pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY: withWays,
 		pb.RouteKind_ROUTE_KIND_DIRECT:           withWays,
 		pb.RouteKind_ROUTE_KIND_RELAYED:          withWays,
 		pb.RouteKind_ROUTE_KIND_AUTOMATIC:        withWays,

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -27,17 +28,25 @@ type ended struct {
 	retryAfter time.Duration
 	// refusal is the reason that control gave for not registering the daemon.
 	refusal string
-	err     error
+	// err is why the attempt failed, or the connection of that generation ended.
+	err        error
+	generation uint64
 }
 
 // connections keeps a connection until the run ends: it retries for ever, whatever the reason (archive 2.5).
 func (d *Daemon) connections() {
 	for n := 0; d.ctx.Err() == nil; n++ {
-		d.setState(Dialing)
+		d.mu.Lock()
+		d.state = Dialing
+		d.mu.Unlock()
 		e := d.connect(d.ctx)
+		if e.err != nil {
+			d.tell(Notice{What: WhatDisconnected, Generation: e.generation, Err: e.err})
+		}
 		d.setWaiting(e.refusal)
-		r := d.reconnect()
-		if e.registeredFor > 0 && e.registeredFor >= r.StableReset {
+		r := d.id.Reconnect // what control said last; only this goroutine uses it
+		r.Initial, r.Cap = cmp.Or(r.Initial, archive.ReconnectInitial), cmp.Or(r.Cap, archive.ReconnectCap)
+		if e.registeredFor >= cmp.Or(r.StableReset, archive.StableReset) {
 			n = 0
 		}
 		delay := loop.Backoff{Initial: r.Initial, Cap: r.Cap}.Jittered(n, d.o.Random())
@@ -48,33 +57,10 @@ func (d *Daemon) connections() {
 	}
 }
 
-func (d *Daemon) setState(s State) {
-	d.mu.Lock()
-	d.state = s
-	d.mu.Unlock()
-}
-
 func (d *Daemon) setWaiting(refusal string) {
 	d.mu.Lock()
 	d.state, d.refusal, d.mismatch = Waiting, refusal, ""
 	d.mu.Unlock()
-}
-
-// reconnect is what control said last, with the defaults for what it did not.
-func (d *Daemon) reconnect() Reconnect {
-	d.mu.Lock()
-	r := d.id.Reconnect
-	d.mu.Unlock()
-	orDefault(&r.Initial, archive.ReconnectInitial)
-	orDefault(&r.Cap, archive.ReconnectCap)
-	orDefault(&r.StableReset, archive.StableReset)
-	return r
-}
-
-func orDefault(v *time.Duration, d time.Duration) {
-	if *v <= 0 {
-		*v = d
-	}
 }
 
 // connect dials, registers and serves one connection until it ends.
@@ -84,13 +70,11 @@ func (d *Daemon) connect(ctx context.Context) ended {
 	defer stop()
 	conn, err := d.o.Dialer.Dial(dialing)
 	if err != nil {
-		d.tell(Notice{What: WhatDisconnected, Err: err})
 		return ended{err: err}
 	}
 	defer conn.Close(CloseNormal, "")
 	answer, err := d.register(dialing, conn)
 	if err != nil {
-		d.tell(Notice{What: WhatDisconnected, Err: err})
 		return ended{err: err}
 	}
 	stop()
@@ -102,20 +86,18 @@ func (d *Daemon) connect(ctx context.Context) ended {
 	date.Corroborate(d.o.Clock, answer.GetSentAt().AsTime())
 	s, err := d.registered(ctx, conn, answer)
 	if err != nil {
-		d.tell(Notice{What: WhatDisconnected, Err: err})
 		return ended{err: err}
 	}
 	begun := d.o.Clock.Elapsed()
-	if why := archive.Mismatch(d.o.Name, archive.Minor, answer.GetVersion().GetMinor()); why != "" {
-		d.tell(Notice{What: WhatMismatch, Generation: s.generation, Err: errors.New(why)})
-		err = s.awaitUpgrade(ctx, why)
+	mismatch := archive.Mismatch(d.o.Name, archive.Minor, answer.GetVersion().GetMinor())
+	if mismatch != "" {
+		d.tell(Notice{What: WhatMismatch, Generation: s.generation, Err: errors.New(mismatch)})
 	} else {
 		d.probeWays()
 		d.tell(Notice{What: WhatConnected, Generation: s.generation})
-		err = s.serve(ctx)
 	}
-	d.tell(Notice{What: WhatDisconnected, Generation: s.generation, Err: err})
-	return ended{registeredFor: max(d.o.Clock.Elapsed()-begun, 1), err: err}
+	err = s.serve(ctx, mismatch)
+	return ended{registeredFor: d.o.Clock.Elapsed() - begun, generation: s.generation, err: err}
 }
 
 // deadline is a context that ends after t on the daemon's clock.
@@ -191,15 +173,13 @@ func (d *Daemon) registered(ctx context.Context, conn Conn, e *pb.Envelope) (*se
 	if err != nil {
 		return nil, err
 	}
-	d.mu.Lock()
 	d.id.Reconnect = r
-	d.mu.Unlock()
 	conn.Negotiated(Negotiated{Client: d.machine.ClientID, PeerMinor: e.GetVersion().GetMinor(), OwnMinor: archive.Minor,
 		Generation: generation, Limits: limits})
 	s := &session{d: d, conn: conn, generation: generation, limits: limits, heartbeat: atLeast(l.GetHeartbeatInterval(), shortestBeat),
-		retry: atLeast(l.GetCommandRetry(), shortestBeat), flows: map[outboxKey]*flow{}, answered: map[string]bool{}}
-	orDefault(&s.heartbeat, archive.HeartbeatInterval)
-	orDefault(&s.retry, archive.CommandRetry)
+		retry: atLeast(l.GetCommandRetry(), shortestBeat), flows: map[outboxKey]*flow{}, answered: map[string]bool{},
+		reportsAcks: make(chan *pb.CopyReportsAck, 4)}
+	s.heartbeat, s.retry = cmp.Or(s.heartbeat, archive.HeartbeatInterval), cmp.Or(s.retry, archive.CommandRetry)
 	return s, nil
 }
 

@@ -17,15 +17,10 @@ func cursorOf(tx store.Reader, row JobRow) (*pb.JobCursor, error) {
 	if err != nil {
 		return nil, err
 	}
-	var first uint64
+	var first uint64 // the lowest unconfirmed sequence
 	if len(unacked) > 0 {
 		first = unacked[0].Event.GetSequence()
 	}
-	return makeCursor(row, leases, first), nil
-}
-
-// makeCursor is cursorOf from rows; first is the lowest unconfirmed sequence, 0 when there is none.
-func makeCursor(row JobRow, leases []Lease, first uint64) *pb.JobCursor {
 	c := &pb.JobCursor{JobId: row.ID.String(), Revision: row.Revision, LastEventSequence: row.Sequence, State: row.State,
 		Committed: row.Committed, Role: row.Role, DefinitionSha256: row.Digest, OutboxFirstSequence: first}
 	if row.Committed {
@@ -45,7 +40,7 @@ func makeCursor(row JobRow, leases []Lease, first uint64) *pb.JobCursor {
 	}
 	c.OpenCommandIds = lastOf(c.OpenCommandIds, maxListedCommands)
 	c.SettledCommandIds = lastOf(c.SettledCommandIds, maxListedCommands)
-	return c
+	return c, nil
 }
 
 func lastOf(list []string, n int) []string { return list[max(0, len(list)-n):] }

@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/disk"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/layout"
 	"signalbox/appliance/archive/wire/valid"
@@ -25,27 +26,7 @@ type Share struct {
 	Open func() (*beneath.Root, error)
 }
 
-// sharedDirectory is the RouteKind SHARED_DIRECTORY: the target reads the source's outbox in place.
-type sharedDirectory struct {
-	roots  []Root
-	shares []Share
-}
-
-// NewSharedDirectory returns the kind SHARED_DIRECTORY for the configured roots and shares.
-func NewSharedDirectory(roots []Root, shares []Share) RouteKind {
-	return &sharedDirectory{roots: roots, shares: shares}
-}
-
-func (k *sharedDirectory) root(id string, kind pb.RootKind) *Root {
-	for i := range k.roots {
-		if k.roots[i].ID == id && k.roots[i].Kind == kind {
-			return &k.roots[i]
-		}
-	}
-	return nil
-}
-
-func (k *sharedDirectory) share(r *pb.Route) *Share {
+func (k *withWays) share(r *pb.Route) *Share {
 	for i := range k.shares {
 		if k.shares[i].Marker == archive.SharedMarker(r) {
 			return &k.shares[i]
@@ -54,36 +35,19 @@ func (k *sharedDirectory) share(r *pb.Route) *Share {
 	return nil
 }
 
-// own returns the root of this side.
-func (k *sharedDirectory) own(r *pb.Route, side pb.ParticipantRole) (id string, root *Root) {
+// own returns the root of this side, or says that it is not configured.
+func (k *withWays) own(r *pb.Route, side pb.ParticipantRole) (*Root, *pb.ErrorDetail) {
+	id, kind := r.GetTarget().GetRootId(), pb.RootKind_ROOT_KIND_RECEIVE
 	if side == pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE {
-		id = r.GetSource().GetRootId()
-		return id, k.root(id, pb.RootKind_ROOT_KIND_OUTBOX)
+		id, kind = r.GetSource().GetRootId(), pb.RootKind_ROOT_KIND_OUTBOX
 	}
-	id = r.GetTarget().GetRootId()
-	return id, k.root(id, pb.RootKind_ROOT_KIND_RECEIVE)
+	if root := findRoot(k.roots, id, kind); root != nil {
+		return root, nil
+	}
+	return nil, valid.Detail(pb.ErrorCode_ERROR_CODE_NOT_FOUND, fmt.Sprintf("there is no %s root %q here", archive.Word(kind), id), "root_id", id)
 }
 
-// Check looks for the root of this side, and at the target for the share.
-func (k *sharedDirectory) Check(r *pb.Route, side pb.ParticipantRole) *pb.ErrorDetail {
-	if d := k.checkRoot(r, side); d != nil || side == pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE {
-		return d
-	}
-	return k.checkShare(r)
-}
-
-func (k *sharedDirectory) checkRoot(r *pb.Route, side pb.ParticipantRole) *pb.ErrorDetail {
-	id, root := k.own(r, side)
-	switch {
-	case root == nil && side == pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE:
-		return valid.Detail(pb.ErrorCode_ERROR_CODE_NOT_FOUND, fmt.Sprintf("there is no outbox root %q here", id), "root_id", id)
-	case root == nil:
-		return valid.Detail(pb.ErrorCode_ERROR_CODE_NOT_FOUND, fmt.Sprintf("there is no receive root %q here", id), "root_id", id)
-	}
-	return nil
-}
-
-func (k *sharedDirectory) checkShare(r *pb.Route) *pb.ErrorDetail {
+func (k *withWays) checkShare(r *pb.Route) *pb.ErrorDetail {
 	if k.share(r) == nil {
 		marker := archive.SharedMarker(r)
 		return valid.Detail(pb.ErrorCode_ERROR_CODE_PATH_UNMAPPED,
@@ -110,35 +74,27 @@ func nonceIn(r *pb.Route, text []byte) string {
 	return string(nonce)
 }
 
-// Probe measures the root of this side. The source leaves a probe file with the nonce in its outbox, the target reads it
-// where it sees that outbox.
-func (k *sharedDirectory) Probe(ctx context.Context, p RouteProbe) (*pb.ProbeResult, error) {
-	if d := k.Check(p.Route, p.Side); d != nil {
-		return nil, backend.Fail("PATH_UNMAPPED", "%s", d.GetMessage())
-	}
-	result, err := k.measure(ctx, p)
-	if err != nil || p.Side == pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE {
-		return result, err
-	}
-	text, err := k.Fetch(ctx, p.Route)
+// readInPlace is the target's probe for the kind SHARED_DIRECTORY: it reads the probe file where it sees the source's outbox.
+func (k *withWays) readInPlace(r *pb.Route, result *pb.ProbeResult) error {
+	text, err := k.readShare(r)
 	if err != nil {
-		return result, err
+		return err
 	}
-	if seen(result, p.Route, text); result.NonceSeen == "" {
-		return result, backend.Fail("UNAVAILABLE", "the probe file in the shared outbox %q is not of this route", archive.SharedMarker(p.Route))
+	if seen(result, r, text); result.NonceSeen == "" {
+		return backend.Fail("UNAVAILABLE", "the probe file in the shared outbox %q is not of this route", archive.SharedMarker(r))
 	}
-	return result, nil
+	return nil
 }
 
-// seen notes the probe file as the target has read it.
+// seen notes the probe file as this side has written or read it.
 func seen(result *pb.ProbeResult, r *pb.Route, text []byte) {
 	sum := sha256.Sum256(text)
 	result.NonceSeen, result.Sha256 = nonceIn(r, text), hex.EncodeToString(sum[:])
 }
 
 // measure is the part of a probe that needs nothing of the other side.
-func (k *sharedDirectory) measure(ctx context.Context, p RouteProbe) (*pb.ProbeResult, error) {
-	_, root := k.own(p.Route, p.Side)
+func (k *withWays) measure(ctx context.Context, p RouteProbe) (*pb.ProbeResult, error) {
+	root, _ := k.own(p.Route, p.Side)
 	dir, err := root.Open()
 	if err != nil {
 		return nil, err
@@ -163,10 +119,9 @@ func (k *sharedDirectory) measure(ctx context.Context, p RouteProbe) (*pb.ProbeR
 }
 
 // leave writes the probe file, unless it is there already.
-func (k *sharedDirectory) leave(dir *beneath.Root, p RouteProbe, result *pb.ProbeResult) error {
+func (k *withWays) leave(dir *beneath.Root, p RouteProbe, result *pb.ProbeResult) error {
 	name, text := probeName(p.Route), probeText(p.Route, p.Nonce)
-	sum := sha256.Sum256(text)
-	result.NonceSeen, result.Sha256 = p.Nonce, hex.EncodeToString(sum[:])
+	seen(result, p.Route, text)
 	found, err := dir.ReadFile(name, layout.MaxProbe)
 	if err == nil && bytes.Equal(found, text) {
 		return nil
@@ -178,18 +133,7 @@ func (k *sharedDirectory) leave(dir *beneath.Root, p RouteProbe, result *pb.Prob
 	if err := dir.Unlink(temp); err != nil && !beneath.IsNotFound(err) {
 		return err
 	}
-	f, err := dir.Create(temp, 0o644)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteAt(text, 0)
-	if err == nil {
-		err = f.Sync()
-	}
-	if closed := f.Close(); err == nil {
-		err = closed
-	}
-	if err != nil {
+	if err := disk.WriteNew(dir, temp, text, 0o644); err != nil {
 		return err
 	}
 	if err := dir.Unlink(name); err != nil && !beneath.IsNotFound(err) {
@@ -202,9 +146,9 @@ func (k *sharedDirectory) leave(dir *beneath.Root, p RouteProbe, result *pb.Prob
 	return err
 }
 
-// Fetch reads the source's probe file. The owner file of the directory must name the source and its root: an empty mount
+// readShare reads the source's probe file. The owner file of the directory must name the source and its root: an empty mount
 // point has none, and the outbox of another machine may have a root of that name.
-func (k *sharedDirectory) Fetch(_ context.Context, r *pb.Route) ([]byte, error) {
+func (k *withWays) readShare(r *pb.Route) ([]byte, error) {
 	if d := k.checkShare(r); d != nil {
 		return nil, backend.Fail("PATH_UNMAPPED", "%s", d.GetMessage())
 	}
@@ -234,12 +178,16 @@ func (k *sharedDirectory) Fetch(_ context.Context, r *pb.Route) ([]byte, error) 
 	return text, err
 }
 
-// Remove takes the source's probe file away.
-func (k *sharedDirectory) Remove(_ context.Context, p RouteProbe, _ bool) error {
+// Remove ends the route's streams and takes the source's probe file away.
+func (k *withWays) Remove(_ context.Context, p RouteProbe, _ bool) error {
+	if p.Route.GetTarget().GetPeer() != nil {
+		k.streams.Drop(p.Route)
+	}
+	k.refused.Delete(p.Route.GetRouteId())
 	if p.Side != pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE {
 		return nil
 	}
-	_, root := k.own(p.Route, p.Side)
+	root, _ := k.own(p.Route, p.Side)
 	if root == nil {
 		return nil // the root is no longer configured: its files are the operator's
 	}

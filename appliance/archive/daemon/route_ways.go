@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -38,23 +39,28 @@ const (
 	waitForWorkingWay = 15 * time.Second
 )
 
-// withWays is the RouteKind of every route whose target fetches over one or more ways.
+// withWays is the RouteKind of every route: the target fetches from the source's outbox over one or more ways.
 type withWays struct {
-	*sharedDirectory
+	roots   []Root
+	shares  []Share
 	ways    map[pb.RouteWay]Way
 	streams Streams
 	refused sync.Map // by route ID: the refusal of its ssh login
 	stuck   sync.Map // by route ID: closed when the reading of its share comes back
 }
 
-// NewWays returns the kind for DIRECT, RELAYED and AUTOMATIC. The shared directory is a way without being listed.
+// NewWays returns what serves all kinds of routes. The shared directory is a way without being listed.
 func NewWays(roots []Root, shares []Share, ways map[pb.RouteWay]Way, streams Streams) RouteKind {
-	return &withWays{sharedDirectory: &sharedDirectory{roots: roots, shares: shares}, ways: ways, streams: streams}
+	return &withWays{roots: roots, shares: shares, ways: ways, streams: streams}
 }
 
-// Check asks only for the root: a way that is not set up is a finding of the probe.
+// Check asks for the root, and for the share if there is nothing else. Any other way that is not set up is a finding of the probe.
 func (k *withWays) Check(r *pb.Route, side pb.ParticipantRole) *pb.ErrorDetail {
-	return k.checkRoot(r, side)
+	_, d := k.own(r, side)
+	if d == nil && side == pb.ParticipantRole_PARTICIPANT_ROLE_TARGET && r.GetKind() == pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY {
+		return k.checkShare(r)
+	}
+	return d
 }
 
 // Probe tells this daemon's key and addresses. The source leaves the probe file, and the target fetches it over every way.
@@ -69,14 +75,18 @@ func (k *withWays) Probe(ctx context.Context, p RouteProbe) (*pb.ProbeResult, er
 		key, addresses = k.streams.Keep(p.Route, p.Side)
 	}
 	result, err := k.measure(ctx, p)
-	if result == nil {
-		result = &pb.ProbeResult{}
+	if result == nil && own == nil {
+		return nil, err
 	}
+	result = cmp.Or(result, &pb.ProbeResult{})
 	if result.PublicKey, result.Addresses = key, addresses; err != nil {
 		return result, err
 	}
 	if p.Side == pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE || own.GetPublicKey() != result.PublicKey {
 		return result, nil // a target that the source does not know yet is asked again when it does
+	}
+	if p.Route.GetKind() == pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY {
+		return result, k.readInPlace(p.Route, result)
 	}
 	return result, k.tryWays(ctx, p, result)
 }
@@ -168,7 +178,7 @@ func (k *withWays) fetchShared(ctx context.Context, r *pb.Route) ([]byte, error)
 		earlier, busy := k.stuck.LoadOrStore(r.GetRouteId(), mine)
 		if !busy {
 			go func() {
-				text, err := k.Fetch(ctx, r)
+				text, err := k.readShare(r)
 				k.stuck.Delete(r.GetRouteId())
 				close(mine)
 				done <- fetched{text, err}
@@ -183,13 +193,6 @@ func (k *withWays) fetchShared(ctx context.Context, r *pb.Route) ([]byte, error)
 			return nil, backend.Fail("UNAVAILABLE", "the shared outbox %q does not respond", archive.SharedMarker(r))
 		}
 	}
-}
-
-// Remove also ends the route's streams.
-func (k *withWays) Remove(ctx context.Context, p RouteProbe, provisioned bool) error {
-	k.streams.Drop(p.Route)
-	k.refused.Delete(p.Route.GetRouteId())
-	return k.sharedDirectory.Remove(ctx, p, provisioned)
 }
 
 // Route returns a route that this daemon has, and its side of it. NOT_FOUND: it has none, or removes it.
@@ -235,10 +238,8 @@ func (d *Daemon) Outbox(ctx context.Context, routeID, jobID string) (*beneath.Ro
 			return nil, backend.Fail("NOT_FOUND", "daemon %s has no such open job on this route", d.o.Name)
 		}
 	}
-	for _, root := range d.o.Roots {
-		if root.Kind == pb.RootKind_ROOT_KIND_OUTBOX && root.ID == r.GetSource().GetRootId() {
-			return root.Open()
-		}
+	if root := findRoot(d.o.Roots, r.GetSource().GetRootId(), pb.RootKind_ROOT_KIND_OUTBOX); root != nil {
+		return root.Open()
 	}
 	return nil, backend.Fail("NOT_FOUND", "daemon %s has no outbox root %q any more", d.o.Name, r.GetSource().GetRootId())
 }

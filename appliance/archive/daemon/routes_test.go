@@ -46,8 +46,8 @@ func twoRoots(t *testing.T, r *rig) (outbox string) {
 	outbox = t.TempDir()
 	r.options.Roots = []daemon.Root{{ID: "out", Kind: pb.RootKind_ROOT_KIND_OUTBOX, Open: open(beneath.Owner{Root: "out", Daemon: other.String()}, outbox)},
 		{ID: "in", Kind: pb.RootKind_ROOT_KIND_RECEIVE, Open: open(beneath.Owner{Root: "in", Daemon: self.String()}, t.TempDir())}}
-	r.options.Routes = map[pb.RouteKind]daemon.RouteKind{shared: daemon.NewSharedDirectory(r.options.Roots,
-		[]daemon.Share{{Marker: "nas", Open: r.options.Roots[0].Open}})}
+	r.options.Routes = map[pb.RouteKind]daemon.RouteKind{shared: daemon.NewWays(r.options.Roots,
+		[]daemon.Share{{Marker: "nas", Open: r.options.Roots[0].Open}}, nil, nil)}
 	return outbox
 }
 

@@ -44,46 +44,27 @@ type session struct {
 	reportsAcks chan *pb.CopyReportsAck
 }
 
-// serve runs the connection until it ends and waits for everything that it started.
-func (s *session) serve(ctx context.Context) error {
+// serve runs the connection until it ends and waits for everything that it started. With a server of another version it only
+// exchanges heartbeats, until an upgrade restarts one side; to the daemon's jobs that is no connection.
+func (s *session) serve(ctx context.Context, mismatch string) error {
 	s.ctx, s.end = context.WithCancelCause(ctx)
 	s.d.mu.Lock()
-	s.d.session, s.d.state = s, Registered
+	s.d.state, s.d.refusal, s.d.mismatch = Waiting, "", mismatch
+	if mismatch == "" {
+		s.d.session, s.d.state = s, Registered
+		s.group.Go(func() { s.end(s.reportDisks()) })
+		s.group.Go(s.pump)
+		if s.d.o.Scrubs != nil {
+			s.group.Go(func() { s.end(s.reportCopies()) })
+		}
+	}
 	s.d.mu.Unlock()
 	s.group.Go(func() { s.end(s.beat()) })
-	s.group.Go(func() { s.end(s.reportDisks()) })
-	s.group.Go(s.pump)
-	if s.d.o.Scrubs != nil {
-		s.reportsAcks = make(chan *pb.CopyReportsAck, 4)
-		s.group.Go(func() { s.end(s.reportCopies()) })
-	}
-	s.group.Go(func() { s.end(s.read(s.handle)) })
+	s.group.Go(func() { s.end(s.read(mismatch != "")) })
 	<-s.ctx.Done()
 	s.d.mu.Lock()
 	s.d.session, s.d.state = nil, Waiting
 	s.d.mu.Unlock()
-	s.conn.Close(CloseNormal, "")
-	s.group.Wait()
-	return context.Cause(s.ctx)
-}
-
-// awaitUpgrade is serve for a server of another version: it only exchanges heartbeats, until an upgrade restarts one side. To the
-// daemon's jobs it is no connection.
-func (s *session) awaitUpgrade(ctx context.Context, why string) error {
-	s.ctx, s.end = context.WithCancelCause(ctx)
-	s.d.mu.Lock()
-	s.d.state, s.d.refusal, s.d.mismatch = Waiting, "", why
-	s.d.mu.Unlock()
-	s.group.Go(func() { s.end(s.beat()) })
-	s.group.Go(func() {
-		s.end(s.read(func(f *frame.Frame) error {
-			if f.Envelope.GetHeartbeatAck() == nil {
-				return nil
-			}
-			return s.handle(f)
-		}))
-	})
-	<-s.ctx.Done()
 	s.conn.Close(CloseNormal, "")
 	s.group.Wait()
 	return context.Cause(s.ctx)
@@ -100,7 +81,7 @@ func (s *session) send(ctx context.Context, e *pb.Envelope, lane Lane, correlati
 }
 
 // read handles what control sends.
-func (s *session) read(handle func(*frame.Frame) error) error {
+func (s *session) read(onlyHeartbeats bool) error {
 	for {
 		f, err := s.conn.Receive()
 		if err != nil {
@@ -113,7 +94,10 @@ func (s *session) read(handle func(*frame.Frame) error) error {
 			continue // of a replaced connection: dropped
 		}
 		date.Corroborate(s.d.o.Clock, f.Envelope.GetSentAt().AsTime())
-		if err := handle(f); err != nil {
+		if onlyHeartbeats && f.Envelope.GetHeartbeatAck() == nil {
+			continue
+		}
+		if err := s.handle(f); err != nil {
 			return err
 		}
 	}

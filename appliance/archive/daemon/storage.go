@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -20,6 +21,14 @@ type Root struct {
 	// Open returns the handle of the directory, verified: the same one as long as the directory is the same. The daemon
 	// does not close it. An error means that the root is not available now.
 	Open func() (*beneath.Root, error)
+}
+
+// findRoot returns nil if there is no such root.
+func findRoot(roots []Root, id string, kind pb.RootKind) *Root {
+	if i := slices.IndexFunc(roots, func(r Root) bool { return r.ID == id && r.Kind == kind }); i >= 0 {
+		return &roots[i]
+	}
+	return nil
 }
 
 // storage measures every root. A root that cannot be used carries its error.

@@ -54,11 +54,10 @@ func (d *Daemon) trace(ctx context.Context, footprints []*pb.Footprint) []*pb.Tr
 }
 
 func (d *Daemon) openContentRoot(id string) (*beneath.Root, error) {
-	i := slices.IndexFunc(d.o.Roots, func(r Root) bool { return r.ID == id && r.Kind == pb.RootKind_ROOT_KIND_CONTENT })
-	if i < 0 {
-		return nil, errors.New("no such content root")
+	if root := findRoot(d.o.Roots, id, pb.RootKind_ROOT_KIND_CONTENT); root != nil {
+		return root.Open()
 	}
-	return d.o.Roots[i].Open()
+	return nil, errors.New("no such content root")
 }
 
 // walkContent visits the regular files at or below a path of a content root for as long as visit returns true. Unless it is
