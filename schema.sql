@@ -1439,38 +1439,20 @@ CREATE TABLE inventory_requests (
   state_epoch BLOB,
   revision    INTEGER,
   entries     INTEGER NOT NULL DEFAULT 0,   -- of complete pages
-  next_page   TEXT    NOT NULL DEFAULT '',
   error       BLOB,                         -- ErrorDetail
   created_at  INTEGER NOT NULL,
-  finished_at INTEGER
+  finished_at INTEGER,
+  last_index  INTEGER NOT NULL DEFAULT -1,  -- CONTENT_TREE: index of the last file
+  content_revision TEXT NOT NULL DEFAULT '',
+  command_no  INTEGER NOT NULL DEFAULT 0,   -- of the latest query, which the next five are about; it is that query's number too
+  page        INTEGER NOT NULL DEFAULT 0,   -- from 0
+  snapshot_id BLOB,
+  chunks      INTEGER NOT NULL DEFAULT 0,
+  page_entries INTEGER NOT NULL DEFAULT 0,
+  due_at      INTEGER                       -- when it times out; NULL until the daemon has accepted it
 ) STRICT;
 
 CREATE INDEX inventory_requests_open ON inventory_requests (daemon_no) WHERE state = 'open';
-
-CREATE TABLE inventory_queries (
-  query_no         INTEGER PRIMARY KEY AUTOINCREMENT,
-  id               BLOB    NOT NULL UNIQUE CHECK (length(id) = 16),
-  request_no       INTEGER NOT NULL REFERENCES inventory_requests (request_no) ON DELETE CASCADE,
-  daemon_no        INTEGER NOT NULL,
-  command_no       INTEGER NOT NULL,
-  page             INTEGER NOT NULL,        -- from 0
-  state            TEXT    NOT NULL CHECK (state IN ('open', 'complete', 'failed')),
-  generation       INTEGER NOT NULL DEFAULT 0, -- of the connection that answers; 0: no answer yet
-  snapshot_id      BLOB,
-  revision         INTEGER NOT NULL DEFAULT 0,
-  chunks           INTEGER NOT NULL DEFAULT 0, -- received of the snapshot
-  entries          INTEGER NOT NULL DEFAULT 0,
-  last_index       INTEGER NOT NULL DEFAULT -1, -- CONTENT_TREE: index of the last file
-  content_revision TEXT    NOT NULL DEFAULT '',
-  after_index      INTEGER NOT NULL DEFAULT -1, -- last_index and content_revision of the page before
-  after_revision   TEXT    NOT NULL DEFAULT '',
-  created_at       INTEGER NOT NULL,
-  finished_at      INTEGER
-) STRICT;
-
-CREATE INDEX inventory_queries_by_request ON inventory_queries (request_no);
-CREATE INDEX inventory_queries_by_command ON inventory_queries (command_no);
-CREATE INDEX inventory_queries_open ON inventory_queries (daemon_no) WHERE state = 'open';
 
 CREATE TABLE inventory_staging (
   request_no  INTEGER NOT NULL REFERENCES inventory_requests (request_no) ON DELETE CASCADE,

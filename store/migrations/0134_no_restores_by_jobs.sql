@@ -27,3 +27,19 @@ UPDATE archive_held_evictions SET state = 'held' WHERE state = 'absent';
 
 -- A request for an inventory now always takes all its pages.
 ALTER TABLE inventory_requests DROP COLUMN single;
+
+-- A request holds the state of its one open query. A query is now numbered by its command: each had one, so that no new number is
+-- below a stored one.
+ALTER TABLE inventory_requests DROP COLUMN next_page;
+ALTER TABLE inventory_requests ADD COLUMN last_index INTEGER NOT NULL DEFAULT -1;
+ALTER TABLE inventory_requests ADD COLUMN content_revision TEXT NOT NULL DEFAULT '';
+ALTER TABLE inventory_requests ADD COLUMN command_no INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE inventory_requests ADD COLUMN page INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE inventory_requests ADD COLUMN snapshot_id BLOB;
+ALTER TABLE inventory_requests ADD COLUMN chunks INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE inventory_requests ADD COLUMN page_entries INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE inventory_requests ADD COLUMN due_at INTEGER;
+UPDATE inventory_requests SET command_no = coalesce((SELECT max(c.command_no) FROM inventory_queries q
+  JOIN daemon_commands c ON c.command_no = q.command_no WHERE q.request_no = inventory_requests.request_no), 0);
+UPDATE inventory_requests SET state = 'failed' WHERE state = 'open' AND command_no = 0;
+DROP TABLE inventory_queries;

@@ -220,7 +220,6 @@ func outdateDeliveries(tx *store.Tx, commandNo int64, reason string) error {
 func pruneCommands(tx *store.Tx, before time.Time, limit int) (int64, error) {
 	res, err := tx.Exec(`DELETE FROM daemon_commands WHERE command_no IN (SELECT c.command_no FROM daemon_commands c
 		WHERE c.job_no IS NULL AND c.state = 'closed' AND c.closed_at < ?
-			AND NOT EXISTS (SELECT 1 FROM inventory_queries i WHERE i.command_no = c.command_no)
 			AND NOT EXISTS (SELECT 1 FROM archive_timeline t WHERE t.command_no = c.command_no)
 			AND NOT EXISTS (SELECT 1 FROM archive_events e WHERE e.command_no = c.command_no)
 			AND NOT EXISTS (SELECT 1 FROM archive_evidence v WHERE v.command_no = c.command_no)

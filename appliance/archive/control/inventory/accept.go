@@ -25,12 +25,8 @@ const (
 // step is the outcome of a chunk.
 type step struct {
 	verdict verdict
-	// discard: what was staged of the query so far goes first, since this is another snapshot.
-	discard bool
 	// error is set for fail and faulty.
 	error *pb.ErrorDetail
-	// entries of the chunk.
-	entries int
 }
 
 func violation(format string, args ...any) step {
@@ -38,68 +34,54 @@ func violation(format string, args ...any) step {
 		Message: fmt.Sprintf(format, args...)}}
 }
 
-// accept applies the snapshot rules (archive 5.3) to the next chunk of the query, and moves q on when the chunk
+// accept applies the snapshot rules (archive 5.3) to the next chunk of the request, and moves r on when the chunk
 // counts. It looks at nothing but its arguments. The rules that a chunk has by itself are those of package valid.
-func accept(r *Request, q *Query, client uuid.UUID, c *pb.InventoryChunk) step {
+func accept(r *Request, epoch uuid.UUID, c *pb.InventoryChunk) step {
 	snapshot, _ := uuid.Parse(c.GetSnapshotId())
-	var out step
-	if q.Snapshot != snapshot {
-		out.discard = q.Chunks > 0
-		q.Snapshot, q.Chunks, q.Entries = snapshot, 0, 0
-		q.LastIndex, q.ContentRevision = q.AfterIndex, q.AfterRevision
-		q.Revision = c.GetRevision()
-		if q.Page > 0 && q.Revision != r.Revision && c.GetError() == nil {
-			return changed(out, r, c)
+	if r.Chunks == 0 {
+		r.Snapshot = snapshot
+		if r.Page == 0 {
+			r.Epoch, r.Revision = epoch, c.GetRevision()
 		}
 	}
-	if int64(c.GetChunkIndex()) != int64(q.Chunks) {
-		return out.and(violation("chunk_index: %d came where %d was expected", c.GetChunkIndex(), q.Chunks))
+	switch {
+	case snapshot != r.Snapshot:
+		return violation("snapshot_id: a second snapshot came for one query")
+	case int64(c.GetChunkIndex()) != int64(r.Chunks):
+		return violation("chunk_index: %d came where %d was expected", c.GetChunkIndex(), r.Chunks)
+	case epoch != r.Epoch: // the same number of another database is another revision
+		return changed(r, c)
+	case c.GetError() != nil:
+		return step{verdict: fail, error: c.GetError()}
+	case c.GetRevision() != r.Revision && r.Chunks == 0:
+		return changed(r, c)
+	case c.GetRevision() != r.Revision:
+		return violation("revision: it changed from %d to %d within a snapshot", r.Revision, c.GetRevision())
 	}
-	if c.GetError() != nil {
-		return out.and(step{verdict: fail, error: c.GetError()})
+	if broken := content(r, c); broken != "" {
+		return violation("%s", broken)
 	}
-	if c.GetRevision() != q.Revision {
-		return out.and(violation("revision: it changed from %d to %d within a snapshot", q.Revision, c.GetRevision()))
+	limit := limitOf(c, r.Entries+r.PageEntries)
+	r.Chunks++
+	r.PageEntries += int64(entriesOf(c))
+	switch {
+	case r.Entries+r.PageEntries > limit:
+		return step{verdict: fail, error: &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_LIMIT_EXCEEDED,
+			Message: fmt.Sprintf("the response has more than %d entries", limit)}}
+	case !c.GetLastChunk():
+		return step{verdict: stage}
+	case int64(c.GetEntriesTotal()) != r.PageEntries:
+		return violation("entries_total: it says %d, but %d entries came", c.GetEntriesTotal(), r.PageEntries)
+	case c.GetNextPageToken() != "" && r.PageEntries == 0:
+		return violation("next_page_token: a page without entries has no next one")
 	}
-	entries, broken := content(r, q, client, c)
-	if broken != "" {
-		return out.and(violation("%s", broken))
-	}
-	q.Chunks++
-	q.Entries += int64(entries)
-	out.entries = entries
-	if limit := limitOf(c, r.Entries+q.Entries-int64(entries)); r.Entries+q.Entries > limit {
-		out.verdict = fail
-		out.error = &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_LIMIT_EXCEEDED,
-			Message: fmt.Sprintf("the response has more than %d entries", limit)}
-		return out
-	}
-	if !c.GetLastChunk() {
-		out.verdict = stage
-		return out
-	}
-	if int64(c.GetEntriesTotal()) != q.Entries {
-		return out.and(violation("entries_total: it says %d, but %d entries came", c.GetEntriesTotal(), q.Entries))
-	}
-	if c.GetNextPageToken() != "" && q.Entries == 0 {
-		return out.and(violation("next_page_token: a page without entries has no next one"))
-	}
-	out.verdict = finish
-	return out
-}
-
-// and keeps what is to be discarded.
-func (s step) and(next step) step {
-	next.discard = s.discard
-	return next
+	return step{verdict: finish}
 }
 
 // changed is a page of another revision than the pages before it: the view is to be begun anew.
-func changed(out step, r *Request, c *pb.InventoryChunk) step {
-	out.verdict = fail
-	out.error = &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_STALE_REVISION,
-		Message: fmt.Sprintf("the inventory changed from revision %d to %d between two pages", r.Revision, c.GetRevision())}
-	return out
+func changed(r *Request, c *pb.InventoryChunk) step {
+	return step{verdict: fail, error: &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_STALE_REVISION,
+		Message: fmt.Sprintf("the inventory changed from revision %d to %d between two pages", r.Revision, c.GetRevision())}}
 }
 
 // limitOf is the most entries that the answer may have, of which some came before this chunk. A tree sends its files first,
@@ -122,44 +104,30 @@ func entriesOf(c *pb.InventoryChunk) int {
 		len(c.GetRoutes().GetEntries()) + len(c.GetStorage().GetEntries())
 }
 
-// content checks that the entries fit the query and returns how many there are. broken is the rule that they break.
-func content(r *Request, q *Query, client uuid.UUID, c *pb.InventoryChunk) (entries int, broken string) {
-	if c.GetContent() == nil && r.Scope != pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE {
-		return 0, "" // nothing to tell, as in an empty list
+// content checks that the entries fit the query, and returns the rule that they break.
+func content(r *Request, c *pb.InventoryChunk) (broken string) {
+	switch {
+	case c.GetContent() == nil && r.Scope != pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE: // nothing to tell, as in an empty list
+	case c.GetResources() != nil && r.Scope == pb.InventoryScope_INVENTORY_SCOPE_RESOURCES:
+		return resourceContent(r, c.GetResources())
+	case c.GetContentTree() != nil && r.Scope == pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE:
+		return treeContent(r, c.GetContentTree())
+	case c.GetJobs() != nil && r.Scope == pb.InventoryScope_INVENTORY_SCOPE_ACTIVE_JOBS:
+	case c.GetRoutes() != nil && r.Scope == pb.InventoryScope_INVENTORY_SCOPE_ROUTES:
+	case c.GetSharing() != nil && r.Scope == pb.InventoryScope_INVENTORY_SCOPE_SHARING:
+	case c.GetStorage() != nil && r.Scope == pb.InventoryScope_INVENTORY_SCOPE_STORAGE:
+	default:
+		return fmt.Sprintf("content: it does not fit the scope %s", r.Scope)
 	}
-	fits := false
-	switch c.GetContent().(type) {
-	case *pb.InventoryChunk_Resources:
-		fits = r.Scope == pb.InventoryScope_INVENTORY_SCOPE_RESOURCES
-	case *pb.InventoryChunk_ContentTree:
-		fits = r.Scope == pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE
-	case *pb.InventoryChunk_Jobs:
-		fits = r.Scope == pb.InventoryScope_INVENTORY_SCOPE_ACTIVE_JOBS
-	case *pb.InventoryChunk_Routes:
-		fits = r.Scope == pb.InventoryScope_INVENTORY_SCOPE_ROUTES
-	case *pb.InventoryChunk_Sharing:
-		fits = r.Scope == pb.InventoryScope_INVENTORY_SCOPE_SHARING
-	case *pb.InventoryChunk_Storage:
-		fits = r.Scope == pb.InventoryScope_INVENTORY_SCOPE_STORAGE
-	}
-	if !fits {
-		return 0, fmt.Sprintf("content: it does not fit the scope %s", r.Scope)
-	}
-	switch r.Scope {
-	case pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE:
-		broken = treeContent(r, q, client, c.GetContentTree())
-	case pb.InventoryScope_INVENTORY_SCOPE_RESOURCES:
-		broken = resourceContent(r, q, client, c.GetResources())
-	}
-	return entriesOf(c), broken
+	return ""
 }
 
-func resourceContent(r *Request, q *Query, client uuid.UUID, list *pb.ResourceList) string {
-	if q.Entries+int64(len(list.GetEntries())) > int64(r.Query.GetPageSize()) {
+func resourceContent(r *Request, list *pb.ResourceList) string {
+	if r.PageEntries+int64(len(list.GetEntries())) > int64(r.Query.GetPageSize()) {
 		return fmt.Sprintf("resources: more than the %d entries that were asked for", r.Query.GetPageSize())
 	}
 	for _, s := range list.GetEntries() {
-		if s.GetResource().GetClientId() != client.String() {
+		if s.GetResource().GetClientId() != r.Daemon.ID.String() {
 			return fmt.Sprintf("resources: resource %q belongs to the client %q", s.GetResource().GetResourceId(),
 				s.GetResource().GetClientId())
 		}
@@ -167,21 +135,21 @@ func resourceContent(r *Request, q *Query, client uuid.UUID, list *pb.ResourceLi
 	return ""
 }
 
-func treeContent(r *Request, q *Query, client uuid.UUID, part *pb.ContentTreePart) string {
-	if q.ContentRevision != "" && q.ContentRevision != part.GetContentRevision() {
+func treeContent(r *Request, part *pb.ContentTreePart) string {
+	if r.ContentRevision != "" && r.ContentRevision != part.GetContentRevision() {
 		return "content_tree: content_revision changed within the tree"
 	}
-	q.ContentRevision = part.GetContentRevision()
+	r.ContentRevision = part.GetContentRevision()
 	if h := part.GetHeader(); h != nil {
-		if h.GetResource().GetClientId() != client.String() || h.GetResource().GetResourceId() != r.Query.GetResourceIds()[0] {
+		if h.GetResource().GetClientId() != r.Daemon.ID.String() || h.GetResource().GetResourceId() != r.Query.GetResourceIds()[0] {
 			return fmt.Sprintf("content_tree: the header is of resource %q", h.GetResource().GetResourceId())
 		}
 	}
 	for _, f := range part.GetFiles() {
-		if int64(f.GetIndex()) <= q.LastIndex {
-			return fmt.Sprintf("content_tree: file %d comes after file %d", f.GetIndex(), q.LastIndex)
+		if int64(f.GetIndex()) <= r.LastIndex {
+			return fmt.Sprintf("content_tree: file %d comes after file %d", f.GetIndex(), r.LastIndex)
 		}
-		q.LastIndex = int64(f.GetIndex())
+		r.LastIndex = int64(f.GetIndex())
 	}
 	return ""
 }

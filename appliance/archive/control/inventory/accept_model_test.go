@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
 
 	pb "signalbox/appliance/archive/archivepb"
@@ -83,14 +84,11 @@ func TestAcceptTakesWholeSnapshotsOnly(t *testing.T) {
 		if r.IntN(4) > 0 { // one fault: two may make up for each other
 			list = disturb(r, list)
 		}
-		req, q := treeRequest(), under(0)
+		q := under(0)
 		var staged []uint32
 		done := false
 		for _, c := range list {
-			s := accept(req, q, client, c)
-			if s.discard {
-				staged = nil
-			}
+			s := accept(q, uuid.Nil, c)
 			if s.verdict == faulty || s.verdict == fail {
 				refused++
 				break

@@ -3,6 +3,7 @@ package inventory
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"signalbox/appliance/archive"
@@ -13,7 +14,7 @@ import (
 // faulted ends an answer that breaks a rule. The request begins anew once (archive 9 row 10).
 func (i *Inventory) faulted(tx *store.Tx, r *Request, detail *pb.ErrorDetail) error {
 	if r.Faults >= maxFaults {
-		return i.end(tx, r, Failed, detail)
+		return i.fail(tx, r, detail)
 	}
 	r.Faults++
 	return i.again(tx, r)
@@ -21,14 +22,14 @@ func (i *Inventory) faulted(tx *store.Tx, r *Request, detail *pb.ErrorDetail) er
 
 // refused ends an answer that the daemon ended itself. When the inventory changed under a request that is content with any
 // revision, it begins anew.
-func (i *Inventory) refused(tx *store.Tx, r *Request, q *Query, detail *pb.ErrorDetail) error {
+func (i *Inventory) refused(tx *store.Tx, r *Request, detail *pb.ErrorDetail) error {
 	stale := detail.GetCode() == pb.ErrorCode_ERROR_CODE_STALE_REVISION && r.Query.GetExpectedRevision() == 0 ||
-		detail.GetCode() == pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT && q.Page > 0 && r.Query.GetExpectedContentRevision() == ""
+		detail.GetCode() == pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT && r.Page > 0 && r.Query.GetExpectedContentRevision() == ""
 	if stale && r.Restarts < maxRestarts {
 		r.Restarts++
 		return i.again(tx, r)
 	}
-	return i.end(tx, r, Failed, detail)
+	return i.fail(tx, r, detail)
 }
 
 // again drops what was staged and asks for the first page with a new query and a new command.
@@ -36,71 +37,53 @@ func (i *Inventory) again(tx *store.Tx, r *Request) error {
 	if err := i.drop(tx, r); err != nil {
 		return err
 	}
-	d, ok, err := daemonByNo(tx, r.DaemonNo)
-	if err != nil || !ok {
-		return err
-	}
-	r.Entries, r.NextPage, r.Revision = 0, "", 0
-	if err := updateRequest(tx, r); err != nil {
-		return err
-	}
-	i.freeSlot(tx, r.DaemonNo)
-	return i.send(tx, d.Ref, r, Query{AfterIndex: -1})
+	r.progress = progress{LastIndex: -1}
+	return i.send(tx, r, "")
 }
 
-// drop ends the open query of the request, closes its command and deletes everything that was staged.
+// drop closes the command of the request, which frees its slot, and deletes everything that was staged.
 func (i *Inventory) drop(tx *store.Tx, r *Request) error {
-	q, ok, err := openQuery(tx, r.No)
-	if err != nil {
+	if err := i.o.Commands.Close(tx, r.CommandNo); err != nil {
 		return err
 	}
-	if ok {
-		if err := i.o.Commands.Close(tx, q.CommandNo); err != nil {
-			return err
-		}
-		i.expectNothing(tx, q.No)
-	}
-	if err := endQueries(tx, r.No); err != nil {
-		return err
-	}
-	return dropStaged(tx, r.No, 0)
+	return dropStaged(tx, r.No)
 }
 
-// end ends the request.
-func (i *Inventory) end(tx *store.Tx, r *Request, state State, detail *pb.ErrorDetail) error {
-	if state == Failed {
-		if err := i.drop(tx, r); err != nil {
-			return err
-		}
-	}
-	r.State, r.Error, r.FinishedAt = state, detail, tx.Now()
-	if err := updateRequest(tx, r); err != nil {
+// fail ends the request without an answer.
+func (i *Inventory) fail(tx *store.Tx, r *Request, detail *pb.ErrorDetail) error {
+	if err := i.drop(tx, r); err != nil {
 		return err
 	}
-	i.freeSlot(tx, r.DaemonNo)
-	i.handOver(tx, r)
-	no, daemonNo, scope, entries := r.No, r.DaemonNo, r.Scope, r.Entries
+	return i.end(tx, r, detail)
+}
+
+// end stores that the request has ended: complete, unless there is a failure.
+func (i *Inventory) end(tx *store.Tx, r *Request, failure *pb.ErrorDetail) error {
+	r.State, r.Error = Complete, failure
+	if failure != nil {
+		r.State = Failed
+	}
+	no, daemonNo, scope, entries := r.No, r.Daemon.No, r.Scope, r.Entries
 	tx.Hint(func() {
 		i.o.Hub.Wake(archive.QueryKey(no))
-		if state == Complete {
+		if failure == nil {
 			i.o.Hub.Wake(ViewKey{daemonNo})
 		} else if scope == pb.InventoryScope_INVENTORY_SCOPE_RESOURCES {
 			i.o.Hub.Wake(FailureKey{})
 		}
 	})
 	tx.AfterCommit(func() {
-		if state == Complete {
+		if failure == nil {
 			i.o.Observer.Completed(scope, entries)
 			return
 		}
-		i.o.Observer.Ended(scope, detail.GetCode())
+		i.o.Observer.Ended(scope, failure.GetCode())
 	})
-	return nil
+	return updateRequest(tx, r)
 }
 
-// freeSlot has the daemon's connection look for the next query to send.
-func (i *Inventory) freeSlot(tx *store.Tx, daemonNo int64) {
-	tx.Hint(func() { i.o.Hub.Wake(archive.DaemonKey(daemonNo)) })
+func transient(code pb.ErrorCode, message string) *pb.ErrorDetail {
+	return &pb.ErrorDetail{Code: code, Retryable: true, Message: message}
 }
 
 // outlives reports whether the request is asked again by itself after its connection or process has ended: nobody waits for
@@ -109,12 +92,19 @@ func outlives(r *Request) bool {
 	return r.Scope == pb.InventoryScope_INVENTORY_SCOPE_ROUTES || r.Purpose == pb.InventoryPurpose_INVENTORY_PURPOSE_RECONCILIATION
 }
 
-// interrupted ends a request whose connection has ended in the middle of its answer (archive 9 row 9).
-func (i *Inventory) interrupted(tx *store.Tx, r *Request, message string) error {
-	if outlives(r) {
-		return i.again(tx, r)
+// interrupt ends requests whose connection or process has ended in the middle of their answers (archive 9 row 9).
+func (i *Inventory) interrupt(tx *store.Tx, list []Request, detail *pb.ErrorDetail) (err error) {
+	for _, r := range list {
+		if outlives(&r) {
+			err = i.again(tx, &r)
+		} else {
+			err = i.fail(tx, &r, detail)
+		}
+		if err != nil {
+			return err
+		}
 	}
-	return i.end(tx, r, Failed, &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_TIMEOUT, Retryable: true, Message: message})
+	return nil
 }
 
 // detachTimeout bounds the write after a disconnect: whoever closed the socket does not wait for it for long.
@@ -157,23 +147,11 @@ func (i *Inventory) Reread(tx *store.Tx, daemon archive.DaemonRef, withResources
 
 // cut ends what was sent under the generation or an earlier one.
 func (i *Inventory) cut(tx *store.Tx, daemonNo, generation int64) error {
-	sent, err := sentQueries(tx, daemonNo)
+	sent, err := sentRequests(tx, daemonNo, generation)
 	if err != nil {
 		return err
 	}
-	for _, q := range sent {
-		if max(q.Generation, q.SentGeneration) > generation {
-			continue
-		}
-		r, ok, err := selectRequest(tx, q.RequestNo)
-		if err == nil && ok {
-			err = i.interrupted(tx, &r, "the connection ended before the response was complete")
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return i.interrupt(tx, sent, transient(pb.ErrorCode_ERROR_CODE_TIMEOUT, "the connection ended before the response was complete"))
 }
 
 // OnOffline is told, in its transaction, that a daemon was marked offline. Questions that somebody waits for fail; others
@@ -183,16 +161,8 @@ func (i *Inventory) OnOffline(tx *store.Tx, daemonNo int64) error {
 	if err != nil {
 		return err
 	}
-	for _, r := range open {
-		if !outlives(&r) {
-			err = i.end(tx, &r, Failed, &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_UNAVAILABLE, Retryable: true,
-				Message: "the daemon went offline before it answered"})
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return i.interrupt(tx, slices.DeleteFunc(open, func(r Request) bool { return outlives(&r) }),
+		transient(pb.ErrorCode_ERROR_CODE_UNAVAILABLE, "the daemon went offline before it answered"))
 }
 
 // OnForget deletes what is kept of a daemon that is forgotten.
@@ -201,50 +171,8 @@ func (i *Inventory) OnForget(tx *store.Tx, daemonNo int64) error {
 	if err != nil {
 		return err
 	}
-	for n := range open {
-		i.handOver(tx, &open[n])
+	for _, r := range open {
+		tx.Hint(func() { i.o.Hub.Wake(archive.QueryKey(r.No)) })
 	}
 	return forgetDaemon(tx, daemonNo)
-}
-
-// Accepted is told that a daemon has durably accepted the query of the command; the answer is due.
-func (i *Inventory) Accepted(tx *store.Tx, link archive.Link, commandNo int64) error {
-	no, ok, err := queryUnanswered(tx, commandNo)
-	if ok {
-		i.expectBy(tx, no, FirstChunk)
-	}
-	return err
-}
-
-// Rejected is told that a daemon has refused the query of the command.
-func (i *Inventory) Rejected(tx *store.Tx, commandNo int64, detail *pb.ErrorDetail) error {
-	if detail.GetCode() == 0 {
-		detail = &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_INTERNAL, Message: "the daemon refused the query without a reason"}
-	}
-	return i.endOf(tx, commandNo, detail)
-}
-
-// Exhausted is told that the command was sent as often as it may be and not answered.
-func (i *Inventory) Exhausted(tx *store.Tx, commandNo int64) error {
-	return i.endOf(tx, commandNo, &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_TIMEOUT, Retryable: true,
-		Message: "the daemon did not acknowledge the query"})
-}
-
-func (i *Inventory) endOf(tx *store.Tx, commandNo int64, detail *pb.ErrorDetail) error {
-	q, ok, err := queryOfCommand(tx, commandNo)
-	if err != nil || !ok || q.State != Open {
-		return err
-	}
-	r, ok, err := selectRequest(tx, q.RequestNo)
-	if err != nil || !ok || r.State != Open {
-		return err
-	}
-	return i.end(tx, &r, Failed, detail)
-}
-
-// maySend reports whether the query of the command may go out now: a daemon has at most MaxOpen to answer at a time
-// (archive 5.2), and one that has ended is not sent.
-func (i *Inventory) maySend(tx store.Reader, commandNo int64) (bool, error) {
-	open, taken, err := querySlot(tx, commandNo)
-	return open && taken < MaxOpen, err
 }

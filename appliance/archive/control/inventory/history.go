@@ -29,15 +29,10 @@ func firstOf(days int, now time.Time) time.Time {
 }
 
 // StorageHistory reads the last days of a daemon's roots, oldest first. A day without a report is missing.
-func (i *Inventory) StorageHistory(ctx context.Context, daemon uuid.UUID, days int) (out []StorageDay, err error) {
-	err = i.store.View(ctx, func(tx store.Reader) error {
-		d, err := daemonOf(tx, daemon)
-		if err == nil {
-			out, err = selectStorageDays(tx, d.Ref.No, firstOf(days, i.o.Clock.Now()))
-		}
-		return err
+func (i *Inventory) StorageHistory(ctx context.Context, daemon uuid.UUID, days int) ([]StorageDay, error) {
+	return readOf(ctx, i, daemon, func(tx store.Reader, d Daemon) ([]StorageDay, error) {
+		return selectStorageDays(tx, d.Ref.No, firstOf(days, i.o.Clock.Now()))
 	})
-	return out, err
 }
 
 // AskForStorage asks the daemons whose roots were last reported half a day ago, so that the history has the days without jobs

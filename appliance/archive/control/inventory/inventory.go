@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -62,11 +62,6 @@ type Inventory struct {
 	store store.Lane
 	o     Options
 	large chan struct{} // full while large trees are in memory
-
-	mu      sync.Mutex
-	due     map[int64]time.Time   // open queries that were answered in part, or accepted: when they time out
-	move    chan struct{}         // due changed
-	waiters map[int64]chan Result // of open requests that Query made: see handOver
 }
 
 // ErrBusy is in the chain of the error for a daemon with too many requests open.
@@ -80,7 +75,7 @@ func New(store store.Lane, o Options) *Inventory {
 	if o.Observer == nil {
 		o.Observer = nobody{}
 	}
-	return &Inventory{store: store, o: o, large: make(chan struct{}, 1), due: map[int64]time.Time{}, move: make(chan struct{}, 1), waiters: map[int64]chan Result{}}
+	return &Inventory{store: store, o: o, large: make(chan struct{}, 1)}
 }
 
 // Query asks a daemon, for the purpose, and returns at once. wait blocks until the request has ended or ctx has; its error
@@ -90,32 +85,28 @@ func New(store store.Lane, o Options) *Inventory {
 func (i *Inventory) Query(ctx context.Context, daemon uuid.UUID, q *pb.InventoryQuery, purpose pb.InventoryPurpose) (
 	id uuid.UUID, wait func(context.Context) (Result, error), err error) {
 	var r Request
-	var ended <-chan Result
 	err = i.store.Update(ctx, "ask for inventory", func(tx *store.Tx) error {
-		d, ok, err := selectDaemon(tx, daemon)
-		switch {
-		case err != nil:
+		d, err := daemonOf(tx, daemon)
+		if err != nil {
 			return err
-		case !ok:
-			return fault.New(fault.NotFound, "there is no daemon %s", daemon)
-		case !d.Online:
+		}
+		if !d.Online {
 			return fault.New(fault.Unavailable, "daemon %s is offline", d.Name)
 		}
 		r, err = i.Ask(tx, d.Ref, q, purpose)
-		ended = i.awaited(tx, r.No)
 		return err
 	})
 	if err != nil {
 		return uuid.Nil, nil, err
 	}
-	return r.ID, func(ctx context.Context) (Result, error) { return i.await(ctx, r.No, ended) }, nil
+	return r.ID, func(ctx context.Context) (Result, error) { return i.Wait(ctx, r.No) }, nil
 }
 
 // Ask is Query within the caller's transaction, also for a daemon that is offline: the question then waits for it. It is
 // refused with Unavailable (BUSY) when the daemon has too many requests open.
 func (i *Inventory) Ask(tx *store.Tx, daemon archive.DaemonRef, q *pb.InventoryQuery, purpose pb.InventoryPurpose) (Request, error) {
-	r := Request{ID: uuid.New(), DaemonNo: daemon.No, Scope: q.GetScope(), Purpose: purpose, State: Open, CreatedAt: tx.Now(),
-		Query: proto.CloneOf(q)}
+	r := Request{ID: uuid.New(), Daemon: daemon, Scope: q.GetScope(), Purpose: purpose, State: Open, CreatedAt: tx.Now(),
+		Query: proto.CloneOf(q), progress: progress{LastIndex: -1}}
 	r.Query.QueryId, r.Query.Purpose, r.Query.PageSize = r.ID.String(), purpose, treePage
 	if r.Scope == pb.InventoryScope_INVENTORY_SCOPE_RESOURCES {
 		r.Query.PageSize = DefaultPage
@@ -135,33 +126,31 @@ func (i *Inventory) Ask(tx *store.Tx, daemon archive.DaemonRef, q *pb.InventoryQ
 	if err := insertRequest(tx, &r); err != nil {
 		return r, err
 	}
-	return r, i.send(tx, daemon, &r, Query{AfterIndex: -1})
+	err = i.send(tx, &r, "")
+	return r, err
 }
 
-// send stores the query for the next page of the request; at says where it begins.
-func (i *Inventory) send(tx *store.Tx, daemon archive.DaemonRef, r *Request, at Query) error {
-	q := at
-	q.ID, q.RequestNo, q.DaemonNo, q.State, q.CreatedAt = uuid.New(), r.No, r.DaemonNo, Open, tx.Now()
-	q.LastIndex, q.ContentRevision = q.AfterIndex, q.AfterRevision
-	wire := proto.Clone(r.Query).(*pb.InventoryQuery)
-	wire.QueryId = q.ID.String()
-	if q.Page > 0 {
-		wire.PageToken, wire.ExpectedRevision = r.NextPage, r.Revision
-		if r.Scope == pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE {
-			wire.ExpectedContentRevision = q.AfterRevision
-		}
-	}
-	c := &pb.Command{Operation: &pb.Command_InventoryQuery{InventoryQuery: wire}}
-	row, err := i.o.Commands.Enqueue(tx, command.New{Daemon: daemon, Command: c})
+// send stores the query for the page of the request that the token names.
+func (i *Inventory) send(tx *store.Tx, r *Request, pageToken string) error {
+	id, err := uuid.NewV7()
 	if err != nil {
 		return err
 	}
-	q.CommandNo, q.CommandID = row.No, row.ID
-	if err := insertQuery(tx, &q); err != nil || q.Page > 0 {
+	wire := proto.CloneOf(r.Query)
+	wire.QueryId = id.String()
+	if r.Page > 0 {
+		wire.PageToken, wire.ExpectedRevision, wire.ExpectedContentRevision = pageToken, r.Revision, r.ContentRevision
+	}
+	c := &pb.Command{CommandId: id.String(), Operation: &pb.Command_InventoryQuery{InventoryQuery: wire}}
+	row, err := i.o.Commands.Enqueue(tx, command.New{Daemon: r.Daemon, Command: c})
+	if err != nil {
 		return err
 	}
-	r.FirstQuery = q.No
-	return setFirstQuery(tx, r)
+	r.CommandNo, r.Chunks, r.PageEntries, r.DueAt = row.No, 0, 0, time.Time{}
+	if r.Page == 0 {
+		r.FirstQuery = row.No
+	}
+	return updateRequest(tx, r)
 }
 
 // QueryError is a request that failed.
@@ -195,7 +184,4 @@ func (e *QueryError) Unwrap() error {
 	return fault.New(code, "%s: %s", archiveCode(e.Detail.GetCode()), e.Detail.GetMessage())
 }
 
-func archiveCode(c pb.ErrorCode) string {
-	const prefix = "ERROR_CODE_"
-	return c.String()[len(prefix):]
-}
+func archiveCode(c pb.ErrorCode) string { return strings.TrimPrefix(c.String(), "ERROR_CODE_") }

@@ -7,7 +7,9 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"google.golang.org/protobuf/proto"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/kit/fault"
 )
 
 // Each change of a folder replaces two whole trees, so large chunks are stored compressed. That leaves little but their digests.
@@ -32,7 +34,7 @@ var (
 
 // packChunk gives the form in which a chunk is stored.
 func packChunk(c *pb.InventoryChunk) ([]byte, error) {
-	plain, err := bytesOf(c)
+	plain, err := archive.Stored(c)
 	if err != nil || len(plain) < packFrom {
 		return plain, err
 	}
@@ -42,10 +44,14 @@ func packChunk(c *pb.InventoryChunk) ([]byte, error) {
 // unpackChunk reads a stored chunk, compressed or not.
 func unpackChunk(stored []byte) (c *pb.InventoryChunk, err error) {
 	if bytes.HasPrefix(stored, zstdMagic) {
-		if stored, err = unpacker().DecodeAll(stored, nil); err != nil {
-			return nil, err
-		}
+		stored, err = unpacker().DecodeAll(stored, nil)
 	}
 	c = &pb.InventoryChunk{}
-	return c, proto.Unmarshal(stored, c)
+	if err == nil {
+		err = proto.Unmarshal(stored, c)
+	}
+	if err != nil {
+		return nil, fault.Wrap(fault.Corrupt, err, "a stored part of an inventory cannot be read")
+	}
+	return c, nil
 }

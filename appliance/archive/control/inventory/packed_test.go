@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 )
 
@@ -20,7 +21,7 @@ func TestChunksAreReadInBothStoredForms(t *testing.T) {
 			Sha256: fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, i))), ContentRevision: strings.Repeat("a1", 32)})
 	}
 	chunk := &pb.InventoryChunk{QueryId: uuid.NewString(), Content: &pb.InventoryChunk_ContentTree{ContentTree: part}}
-	plain, packed := testkit.Must(bytesOf(chunk)), testkit.Must(packChunk(chunk))
+	plain, packed := testkit.Must(archive.Stored(chunk)), testkit.Must(packChunk(chunk))
 	if len(packed) > len(plain)/3 {
 		t.Errorf("%d bytes are stored as %d", len(plain), len(packed))
 	}

@@ -45,21 +45,18 @@ func (i *Inventory) Resources(ctx context.Context, f Filter, token string, limit
 	if err == nil && len(p.Resources) > limit {
 		p.Resources = p.Resources[:limit]
 		last := p.Resources[limit-1]
-		p.Next = Place{Name: nameOf(last.Summary), No: last.No}.token()
+		p.Next = Place{Name: NameOf(last.Summary), No: last.No}.token()
 	}
 	return p, err
 }
 
-// nameOf is the name of a resource in lists.
-func nameOf(s *pb.ResourceSummary) string {
+// NameOf is the name under which a resource is listed.
+func NameOf(s *pb.ResourceSummary) string {
 	if n := s.GetResource().GetIdentity().GetDisplayName(); n != "" {
 		return n
 	}
 	return s.GetResource().GetResourceId()
 }
-
-// NameOf is the name under which a resource is listed.
-func NameOf(s *pb.ResourceSummary) string { return nameOf(s) }
 
 func (p Place) token() string {
 	return base64.RawURLEncoding.EncodeToString([]byte(strconv.FormatInt(p.No, 10) + "\n" + p.Name))
@@ -79,29 +76,27 @@ func parsePlace(token string) (Place, error) {
 	return p, nil
 }
 
-// Resource reads one stored resource; NotFound when it is not known.
-func (i *Inventory) Resource(ctx context.Context, daemon uuid.UUID, resourceID string) (Resource, error) {
-	var r Resource
-	err := i.store.View(ctx, func(tx store.Reader) error {
+// readOf reads something of a daemon; NotFound without the daemon.
+func readOf[T any](ctx context.Context, i *Inventory, daemon uuid.UUID, read func(store.Reader, Daemon) (T, error)) (out T, err error) {
+	err = i.store.View(ctx, func(tx store.Reader) error {
 		d, err := daemonOf(tx, daemon)
-		if err != nil {
-			return err
-		}
-		ok := false
-		if r, ok, err = selectResource(tx, d.Ref.No, resourceID); err == nil && !ok {
-			err = fault.New(fault.NotFound, "no resource %q is known at daemon %s", resourceID, d.Name)
+		if err == nil {
+			out, err = read(tx, d)
 		}
 		return err
 	})
-	return r, err
+	return out, err
 }
 
-func daemonOf(tx store.Reader, id uuid.UUID) (Daemon, error) {
-	d, ok, err := selectDaemon(tx, id)
-	if err == nil && !ok {
-		err = fault.New(fault.NotFound, "there is no daemon %s", id)
-	}
-	return d, err
+// Resource reads one stored resource; NotFound when it is not known.
+func (i *Inventory) Resource(ctx context.Context, daemon uuid.UUID, resourceID string) (Resource, error) {
+	return readOf(ctx, i, daemon, func(tx store.Reader, d Daemon) (Resource, error) {
+		r, ok, err := selectResource(tx, d.Ref.No, resourceID)
+		if err == nil && !ok {
+			err = fault.New(fault.NotFound, "no resource %q is known at daemon %s", resourceID, d.Name)
+		}
+		return r, err
+	})
 }
 
 // FilePage is a page of a content tree.
@@ -118,23 +113,15 @@ type FilePage struct {
 func (i *Inventory) Files(ctx context.Context, daemon uuid.UUID, resourceID, revision string, from int64, limit int,
 	keep func(*pb.FileEntry) bool) (FilePage, error) {
 	limit = pageLimit(limit)
-	p := FilePage{Next: -1}
-	err := i.store.View(ctx, func(tx store.Reader) error {
-		d, err := daemonOf(tx, daemon)
-		if err != nil {
-			return err
-		}
+	return readOf(ctx, i, daemon, func(tx store.Reader, d Daemon) (p FilePage, err error) {
+		p.Next = -1
 		if p.Tree, err = treeOf(tx, d, resourceID, revision); err != nil {
-			return err
+			return p, err
 		}
 		for {
-			chunks, err := treeChunks(tx, p.Tree.RequestNo, from, 1)
-			if err != nil || len(chunks) == 0 {
-				return err
-			}
-			files, err := filesOf(chunks[0])
-			if err != nil {
-				return err
+			files, err := treeFiles(tx, p.Tree.RequestNo, from)
+			if len(files) == 0 {
+				return p, err
 			}
 			for _, f := range files {
 				if int64(f.GetIndex()) < from || !keep(f) {
@@ -142,14 +129,13 @@ func (i *Inventory) Files(ctx context.Context, daemon uuid.UUID, resourceID, rev
 				}
 				if len(p.Files) == limit {
 					p.Next = int64(f.GetIndex())
-					return nil
+					return p, nil
 				}
 				p.Files = append(p.Files, f)
 			}
 			from = int64(files[len(files)-1].GetIndex()) + 1
 		}
 	})
-	return p, err
 }
 
 func treeOf(tx store.Reader, d Daemon, resourceID, revision string) (Tree, error) {
@@ -165,33 +151,21 @@ func treeOf(tx store.Reader, d Daemon, resourceID, revision string) (Tree, error
 	return t, nil
 }
 
-func filesOf(chunk []byte) ([]*pb.FileEntry, error) {
-	c, err := unpackChunk(chunk)
-	if err != nil {
-		return nil, fault.Wrap(fault.Corrupt, err, "a stored part of a content tree cannot be read")
-	}
-	return c.GetContentTree().GetFiles(), nil
-}
-
 // EachFile calls fn for every entry of the tree that the request fetched, in order. It holds one part in memory and no
 // snapshot while fn runs. Stale: the tree was replaced meanwhile.
 func (i *Inventory) EachFile(ctx context.Context, t Tree, fn func(*pb.FileEntry) error) error {
 	from, seen := int64(0), int64(0)
 	for seen < t.Files {
-		var chunks [][]byte
+		var files []*pb.FileEntry
 		err := i.store.View(ctx, func(tx store.Reader) (err error) {
-			chunks, err = treeChunks(tx, t.RequestNo, from, 1)
+			files, err = treeFiles(tx, t.RequestNo, from)
 			return err
 		})
 		if err != nil {
 			return err
 		}
-		if len(chunks) == 0 {
+		if len(files) == 0 {
 			return fault.New(fault.Stale, "the content tree has been replaced while it was read")
-		}
-		files, err := filesOf(chunks[0])
-		if err != nil {
-			return err
 		}
 		for _, f := range files {
 			if err := fn(f); err != nil {
@@ -206,38 +180,18 @@ func (i *Inventory) EachFile(ctx context.Context, t Tree, fn func(*pb.FileEntry)
 
 // Tree reads a stored tree without its files; NotFound when none is stored.
 func (i *Inventory) Tree(ctx context.Context, daemon uuid.UUID, resourceID string) (Tree, error) {
-	var t Tree
-	err := i.store.View(ctx, func(tx store.Reader) error {
-		d, err := daemonOf(tx, daemon)
-		if err == nil {
-			t, err = treeOf(tx, d, resourceID, "")
-		}
-		return err
-	})
-	return t, err
+	return readOf(ctx, i, daemon, func(tx store.Reader, d Daemon) (Tree, error) { return treeOf(tx, d, resourceID, "") })
 }
 
 // Storage reads the stored roots of a daemon.
 func (i *Inventory) Storage(ctx context.Context, daemon uuid.UUID) ([]Storage, error) {
-	var out []Storage
-	err := i.store.View(ctx, func(tx store.Reader) error {
-		d, err := daemonOf(tx, daemon)
-		if err == nil {
-			out, err = SelectStorage(tx, d.Ref.No)
-		}
-		return err
-	})
-	return out, err
+	return readOf(ctx, i, daemon, func(tx store.Reader, d Daemon) ([]Storage, error) { return SelectStorage(tx, d.Ref.No) })
 }
 
 // Views tells how fresh the stored inventory of a daemon is, by scope.
 func (i *Inventory) Views(ctx context.Context, daemon uuid.UUID) ([]View, error) {
-	var out []View
-	err := i.store.View(ctx, func(tx store.Reader) error {
-		d, err := daemonOf(tx, daemon)
-		if err == nil {
-			out, err = selectViews(tx, d.Ref.No)
-		}
+	return readOf(ctx, i, daemon, func(tx store.Reader, d Daemon) ([]View, error) {
+		out, err := selectViews(tx, d.Ref.No)
 		for n := range out {
 			if err == nil && out[n].Scope == pb.InventoryScope_INVENTORY_SCOPE_RESOURCES {
 				var u Unhashed
@@ -245,9 +199,8 @@ func (i *Inventory) Views(ctx context.Context, daemon uuid.UUID) ([]View, error)
 				out[n].Unhashed = u.Count()
 			}
 		}
-		return err
+		return out, err
 	})
-	return out, err
 }
 
 // Staged reads the chunks of a complete request whose answer has no rows of its own.

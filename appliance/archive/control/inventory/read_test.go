@@ -115,7 +115,7 @@ func TestLooksAtTheStorageDoNotAccumulate(t *testing.T) {
 	if _, err := r.inv.Prune(ctx); err != nil {
 		t.Fatal(err)
 	}
-	for _, table := range []string{"inventory_requests", "inventory_queries", "daemon_commands", "daemon_deliveries"} {
+	for _, table := range []string{"inventory_requests", "daemon_commands", "daemon_deliveries"} {
 		if n := r.count(`SELECT count(*) FROM ` + table); n > 60 {
 			t.Errorf("%s: %d rows are kept, of more than an hour", table, n)
 		}
@@ -143,7 +143,7 @@ func TestForgottenDaemonLeavesNothing(t *testing.T) {
 	if err := r.db.Update(ctx, "forget", func(tx *store.Tx) error { return r.inv.OnForget(tx, d.link.Daemon.No) }); err != nil {
 		t.Fatal(err)
 	}
-	for _, table := range []string{"inventory_requests", "inventory_queries", "inventory_staging", "content_trees", "daemon_resources", "daemon_views"} {
+	for _, table := range []string{"inventory_requests", "inventory_staging", "content_trees", "daemon_resources", "daemon_views"} {
 		if n := r.count(`SELECT count(*) FROM ` + table); n != 0 {
 			t.Errorf("%s: %d rows", table, n)
 		}

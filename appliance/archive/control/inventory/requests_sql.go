@@ -8,61 +8,84 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/command"
+	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 
-const requestColumns = `request_no, id, daemon_no, scope, purpose, query, state, faults, restarts, first_query,
-	state_epoch, coalesce(revision, 0), entries, next_page, error, created_at, finished_at`
+const requestSelect = `SELECT r.request_no, r.id, d.daemon_no, d.id, r.scope, r.purpose, r.query, r.state, r.faults, r.restarts, r.error,
+		r.created_at, r.first_query, r.state_epoch, coalesce(r.revision, 0), r.entries, r.last_index, r.content_revision, r.command_no,
+		r.page, r.snapshot_id, r.chunks, r.page_entries, r.due_at
+	FROM inventory_requests r JOIN daemons d ON d.daemon_no = r.daemon_no WHERE `
+
+// The open requests of a daemon, and of those the ones whose query was written to a socket.
+const (
+	sqlOpen = `r.state = 'open' AND r.daemon_no = ` + command.NumberParam
+	sqlSent = sqlOpen + ` AND EXISTS (SELECT 1 FROM daemon_deliveries v WHERE v.command_no = r.command_no)`
+)
 
 func scanRequest(row *store.Row) (r Request, err error) {
 	var (
-		query, detail []byte
-		epoch         uuid.NullUUID
-		revision      int64
+		query, detail   []byte
+		epoch, snapshot uuid.NullUUID
+		revision        int64
 	)
-	if err := row.Scan(&r.No, &r.ID, &r.DaemonNo, &r.Scope, &r.Purpose, &query, &r.State, &r.Faults, &r.Restarts, &r.FirstQuery, &epoch,
-		&revision, &r.Entries, &r.NextPage, &detail, &r.CreatedAt, &r.FinishedAt); err != nil {
+	if err := row.Scan(&r.No, &r.ID, &r.Daemon.No, &r.Daemon.ID, &r.Scope, &r.Purpose, &query, &r.State, &r.Faults, &r.Restarts, &detail,
+		&r.CreatedAt, &r.FirstQuery, &epoch, &revision, &r.Entries, &r.LastIndex, &r.ContentRevision, &r.CommandNo,
+		&r.Page, &snapshot, &r.Chunks, &r.PageEntries, &r.DueAt); err != nil {
 		return r, err
 	}
-	r.Epoch, r.Revision, r.Query = epoch.UUID, uint64(revision), &pb.InventoryQuery{}
+	r.Epoch, r.Snapshot, r.Revision, r.Query = epoch.UUID, snapshot.UUID, uint64(revision), &pb.InventoryQuery{}
 	if _, err := archive.ReadStored(query, r.Query); err != nil {
 		return r, err
 	}
-	r.Error = &pb.ErrorDetail{}
-	ok, err := archive.ReadStored(detail, r.Error)
-	if !ok {
-		r.Error = nil
-	}
+	r.Error, err = archive.ReadStoredDetail(detail)
 	return r, err
 }
 
-func queryRequests(tx store.Reader, where string, args ...any) ([]Request, error) {
-	return store.All(tx, scanRequest, `SELECT `+requestColumns+` FROM inventory_requests WHERE `+where, args...)
+func selectRequest(tx store.Reader, no int64) (Request, error) {
+	return scanRequest(tx.QueryRow(requestSelect+`r.request_no = ?`, no))
 }
 
-func selectRequest(tx store.Reader, no int64) (Request, bool, error) {
-	q, err := scanRequest(tx.QueryRow(`SELECT `+requestColumns+` FROM inventory_requests WHERE request_no = ?`,
-		no))
+// requestOfQuery returns the open request that waits for the daemon's answer to the query.
+func requestOfQuery(tx store.Reader, daemonNo int64, id uuid.UUID) (Request, bool, error) {
+	r, err := scanRequest(tx.QueryRow(requestSelect+sqlOpen+` AND r.command_no = (SELECT command_no FROM daemon_commands WHERE id = ?)`,
+		daemonNo, id))
 	ok, err := store.Found(err)
-	return q, ok, err
+	return r, ok, err
 }
 
 // openRequests returns the open requests of the daemon, oldest first; daemonNo 0 means all daemons.
 func openRequests(tx store.Reader, daemonNo int64) ([]Request, error) {
 	if daemonNo == 0 {
-		return queryRequests(tx, `state = 'open' ORDER BY request_no`)
+		return store.All(tx, scanRequest, requestSelect+`r.state = 'open' ORDER BY r.request_no`)
 	}
-	return queryRequests(tx, `state = 'open' AND daemon_no = `+command.NumberParam+` ORDER BY request_no`, daemonNo)
+	return store.All(tx, scanRequest, requestSelect+sqlOpen+` ORDER BY r.request_no`, daemonNo)
+}
+
+// sentRequests returns the open requests of the daemon whose query was sent last under the generation or an earlier one.
+func sentRequests(tx store.Reader, daemonNo, generation int64) ([]Request, error) {
+	return store.All(tx, scanRequest, requestSelect+sqlOpen+` AND (SELECT max(v.generation) FROM daemon_deliveries v
+		WHERE v.command_no = r.command_no) <= ? ORDER BY r.request_no`, daemonNo, generation)
+}
+
+func lateRequests(tx *store.Tx) ([]Request, error) {
+	return store.All(tx, scanRequest, requestSelect+`r.state = 'open' AND r.due_at <= ?`, tx.Now())
+}
+
+// firstDue is the earliest time-out; zero when there is none.
+func firstDue(tx store.Reader) (at time.Time, err error) {
+	err = tx.QueryRow(`SELECT min(due_at) FROM inventory_requests INDEXED BY inventory_requests_open WHERE state = 'open'`).Scan(&at)
+	return at, err
 }
 
 func countOpenRequests(tx store.Reader, daemonNo int64) (n int, err error) {
-	err = tx.QueryRow(`SELECT count(*) FROM inventory_requests WHERE state = 'open' AND daemon_no = `+command.NumberParam, daemonNo).Scan(&n)
+	err = tx.QueryRow(`SELECT count(*) FROM inventory_requests r WHERE `+sqlOpen, daemonNo).Scan(&n)
 	return n, err
 }
 
-func setFirstQuery(tx *store.Tx, r *Request) error {
-	_, err := tx.Exec(`UPDATE inventory_requests SET first_query = ? WHERE request_no = ?`, r.FirstQuery, r.No)
-	return err
+func countSentRequests(tx store.Reader, daemonNo int64) (n int, err error) {
+	err = tx.QueryRow(`SELECT count(*) FROM inventory_requests r WHERE `+sqlSent, daemonNo).Scan(&n)
+	return n, err
 }
 
 func insertRequest(tx *store.Tx, r *Request) error {
@@ -71,7 +94,7 @@ func insertRequest(tx *store.Tx, r *Request) error {
 		return err
 	}
 	res, err := tx.Exec(`INSERT INTO inventory_requests (id, daemon_no, scope, purpose, query, state, created_at)
-		VALUES (?, ?, ?, ?, ?, ?, ?)`, r.ID, r.DaemonNo, int32(r.Scope), int32(r.Purpose), query, string(r.State), r.CreatedAt)
+		VALUES (?, ?, ?, ?, ?, ?, ?)`, r.ID, r.Daemon.No, int32(r.Scope), int32(r.Purpose), query, string(r.State), r.CreatedAt)
 	r.No = res.LastInsertID()
 	return err
 }
@@ -81,172 +104,61 @@ func updateRequest(tx *store.Tx, r *Request) error {
 	if err != nil {
 		return err
 	}
-	_, err = tx.Exec(`UPDATE inventory_requests SET state = ?, faults = ?, restarts = ?, first_query = ?, state_epoch = ?, revision = ?, entries = ?,
-		next_page = ?, error = ?, finished_at = ? WHERE request_no = ?`, string(r.State), r.Faults, r.Restarts, r.FirstQuery,
-		store.IDOrNull(r.Epoch), int64(r.Revision), r.Entries, r.NextPage, detail, r.FinishedAt, r.No)
+	_, err = tx.Exec(`UPDATE inventory_requests SET state = ?1, finished_at = iif(?1 = 'open', NULL, ?2), faults = ?, restarts = ?, error = ?,
+			first_query = ?, state_epoch = ?, revision = ?, entries = ?, last_index = ?, content_revision = ?, command_no = ?, page = ?,
+			snapshot_id = ?, chunks = ?, page_entries = ?, due_at = ?
+		WHERE request_no = ?`, string(r.State), tx.Now(), r.Faults, r.Restarts, detail,
+		r.FirstQuery, store.IDOrNull(r.Epoch), int64(r.Revision), r.Entries, r.LastIndex, r.ContentRevision, r.CommandNo, r.Page,
+		store.IDOrNull(r.Snapshot), r.Chunks, r.PageEntries, r.DueAt, r.No)
 	return err
 }
 
-// The command is joined by its number: a query without its command is not found.
-const querySelect = `SELECT q.query_no, q.id, q.request_no, q.daemon_no, q.command_no, c.id, q.page, q.state,
-		q.generation, q.snapshot_id, q.revision, q.chunks, q.entries, q.last_index, q.content_revision, q.after_index,
-		q.after_revision, q.created_at
-	FROM inventory_queries q JOIN daemon_commands c ON c.command_no = q.command_no WHERE `
-
-func scanQuery(row *store.Row) (q Query, err error) {
-	var (
-		snapshot uuid.NullUUID
-		revision int64
-	)
-	err = row.Scan(&q.No, &q.ID, &q.RequestNo, &q.DaemonNo, &q.CommandNo, &q.CommandID, &q.Page, &q.State, &q.Generation,
-		&snapshot, &revision, &q.Chunks, &q.Entries, &q.LastIndex, &q.ContentRevision, &q.AfterIndex, &q.AfterRevision,
-		&q.CreatedAt)
-	q.Snapshot, q.Revision = snapshot.UUID, uint64(revision)
-	return q, err
-}
-
-func oneQuery(tx store.Reader, where string, args ...any) (Query, bool, error) {
-	q, err := scanQuery(tx.QueryRow(querySelect+where, args...))
-	ok, err := store.Found(err)
-	return q, ok, err
-}
-
-func selectQuery(tx store.Reader, id uuid.UUID) (Query, bool, error) {
-	return oneQuery(tx, `q.id = ?`, id)
-}
-
-func queryByNo(tx store.Reader, no int64) (Query, bool, error) {
-	return oneQuery(tx, `q.query_no = ?`, no)
-}
-
-func queryOfCommand(tx store.Reader, commandNo int64) (Query, bool, error) {
-	return oneQuery(tx, `q.command_no = ?`, commandNo)
-}
-
-// openQuery returns the open query of the request.
-func openQuery(tx store.Reader, requestNo int64) (Query, bool, error) {
-	return oneQuery(tx, `q.request_no = ? AND q.state = 'open' ORDER BY q.query_no DESC LIMIT 1`, requestNo)
-}
-
-const sqlSentQueries = `SELECT query_no, sent FROM (SELECT q.query_no, (SELECT max(d.generation) FROM daemon_deliveries d
-		WHERE d.command_no = q.command_no) AS sent
-	FROM inventory_queries q WHERE q.state = 'open' AND q.daemon_no = ` + command.NumberParam + `) WHERE sent IS NOT NULL ORDER BY query_no`
-
-// sentQueries returns the open queries of the daemon whose command was written to a socket, oldest first,
-// with the highest generation of those sockets.
-func sentQueries(tx store.Reader, daemonNo int64) ([]Sent, error) {
-	var out []Sent
-	err := store.Each(tx, func(row *store.Row) error {
-		var s Sent
-		if err := row.Scan(&s.No, &s.SentGeneration); err != nil {
-			return err
-		}
-		out = append(out, s)
-		return nil
-	}, sqlSentQueries, daemonNo)
+// stageChunk stores the chunk that the request has just accepted.
+func stageChunk(tx *store.Tx, r *Request, generation int64, c *pb.InventoryChunk) error {
+	chunk, err := packChunk(c)
 	if err != nil {
-		return nil, err
-	}
-	for i := range out {
-		q, _, err := queryByNo(tx, out[i].No)
-		if err != nil {
-			return nil, err
-		}
-		out[i].Query = q
-	}
-	return out, nil
-}
-
-// querySlot returns whether the command's query is open, and how many other open ones of its daemon were written to a socket.
-// One that was written before has its slot, and none is counted.
-func querySlot(tx store.Reader, commandNo int64) (open bool, taken int, err error) {
-	open, err = store.Found(tx.QueryRow(`SELECT CASE WHEN EXISTS (SELECT 1 FROM daemon_deliveries d WHERE d.command_no = q.command_no) THEN 0
-			ELSE (SELECT count(*) FROM inventory_queries o WHERE o.state = 'open' AND o.daemon_no = q.daemon_no
-				AND EXISTS (SELECT 1 FROM daemon_deliveries d WHERE d.command_no = o.command_no)) END
-		FROM inventory_queries q WHERE q.command_no = ? AND q.state = 'open'`, commandNo).Scan(&taken))
-	return open, taken, err
-}
-
-// queryUnanswered returns the open query of the command, if no part of its answer has come.
-func queryUnanswered(tx store.Reader, commandNo int64) (queryNo int64, ok bool, err error) {
-	ok, err = store.Found(tx.QueryRow(`SELECT query_no FROM inventory_queries WHERE command_no = ? AND state = 'open' AND chunks = 0`,
-		commandNo).Scan(&queryNo))
-	return queryNo, ok, err
-}
-
-func insertQuery(tx *store.Tx, q *Query) error {
-	res, err := tx.Exec(`INSERT INTO inventory_queries (id, request_no, daemon_no, command_no, page, state, last_index,
-			content_revision, after_index, after_revision, created_at)
-		VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`, q.ID, q.RequestNo, q.DaemonNo, q.CommandNo, q.Page, string(q.State), q.LastIndex,
-		q.ContentRevision, q.AfterIndex, q.AfterRevision, q.CreatedAt)
-	q.No = res.LastInsertID()
-	return err
-}
-
-func updateQuery(tx *store.Tx, q *Query) error {
-	var finished time.Time
-	if q.State != Open {
-		finished = tx.Now()
-	}
-	_, err := tx.Exec(`UPDATE inventory_queries SET state = ?, generation = ?, snapshot_id = ?, revision = ?, chunks = ?, entries = ?,
-		last_index = ?, content_revision = ?, finished_at = ? WHERE query_no = ?`, string(q.State), q.Generation,
-		store.IDOrNull(q.Snapshot), int64(q.Revision), q.Chunks, q.Entries, q.LastIndex,
-		q.ContentRevision, finished, q.No)
-	return err
-}
-
-// endQueries marks the open queries of the request as failed.
-func endQueries(tx *store.Tx, requestNo int64) error {
-	_, err := tx.Exec(`UPDATE inventory_queries SET state = 'failed', finished_at = ? WHERE request_no = ? AND state = 'open'`,
-		tx.Now(), requestNo)
-	return err
-}
-
-func stageChunk(tx *store.Tx, s *Staged) error {
-	_, err := tx.Exec(`INSERT INTO inventory_staging (request_no, query_no, chunk_index, daemon_no, generation, snapshot_id,
-			entries, last_index, chunk) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)`, s.RequestNo, s.QueryNo, s.ChunkIndex, s.DaemonNo,
-		s.Generation, s.Snapshot, s.Entries, s.LastIndex, s.Chunk)
-	return err
-}
-
-// dropStaged deletes the staged chunks of one query, or of the whole request when queryNo is 0.
-func dropStaged(tx *store.Tx, requestNo, queryNo int64) error {
-	if queryNo == 0 {
-		_, err := tx.Exec(`DELETE FROM inventory_staging WHERE request_no = ?`, requestNo)
 		return err
 	}
-	_, err := tx.Exec(`DELETE FROM inventory_staging WHERE request_no = ? AND query_no = ?`, requestNo, queryNo)
+	_, err = tx.Exec(`INSERT INTO inventory_staging (request_no, query_no, chunk_index, daemon_no, generation, snapshot_id,
+			entries, last_index, chunk) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)`, r.No, r.CommandNo, r.Chunks-1, r.Daemon.No,
+		generation, r.Snapshot, entriesOf(c), r.LastIndex, chunk)
 	return err
 }
 
-// selectStaged returns the staged chunks of the request in order, from the n-th (from 0), up to limit.
-func selectStaged(tx store.Reader, requestNo int64, n, limit int) ([][]byte, error) {
-	return store.Column[[]byte](tx, `SELECT chunk FROM inventory_staging WHERE request_no = ? ORDER BY query_no, chunk_index
-		LIMIT `+command.NumberParam+` OFFSET `+command.NumberParam,
-		requestNo, limit, n)
+func dropStaged(tx *store.Tx, requestNo int64) error {
+	_, err := tx.Exec(`DELETE FROM inventory_staging WHERE request_no = ?`, requestNo)
+	return err
 }
 
-// treeChunks returns up to limit chunks of the tree that the request fetched, those with files of an index
-// of at least from, in order.
-// Chunks without files are not among those of a tree that is read.
-func treeChunks(tx store.Reader, requestNo, from int64, limit int) ([][]byte, error) {
-	return store.Column[[]byte](tx, `SELECT chunk FROM inventory_staging WHERE request_no = ? AND last_index >= ? AND last_index >= 0 AND entries > 0
-		ORDER BY last_index LIMIT `+command.NumberParam, requestNo, from, limit)
+func queryChunk(tx store.Reader, where string, args ...any) (*pb.InventoryChunk, bool, error) {
+	var stored []byte
+	if ok, err := store.Found(tx.QueryRow(`SELECT chunk FROM inventory_staging WHERE `+where, args...).Scan(&stored)); !ok {
+		return nil, false, err
+	}
+	c, err := unpackChunk(stored)
+	return c, err == nil, err
 }
 
-func selectDaemon(tx store.Reader, id uuid.UUID) (Daemon, bool, error) {
-	return queryDaemon(tx, `id = ? AND forgotten_at IS NULL`, id)
+// selectStaged returns the n-th staged chunk of the request, from 0.
+func selectStaged(tx store.Reader, requestNo int64, n int) (*pb.InventoryChunk, bool, error) {
+	return queryChunk(tx, `request_no = ? ORDER BY query_no, chunk_index LIMIT 1 OFFSET `+command.NumberParam, requestNo, n)
 }
 
-func daemonByNo(tx store.Reader, no int64) (Daemon, bool, error) {
-	return queryDaemon(tx, `daemon_no = ?`, no)
+// treeFiles returns the files of the first chunk of a request's tree that has an index of at least from; none after the last.
+func treeFiles(tx store.Reader, requestNo, from int64) ([]*pb.FileEntry, error) {
+	c, _, err := queryChunk(tx, `request_no = ? AND last_index >= ? AND last_index >= 0 AND entries > 0 ORDER BY last_index LIMIT 1`,
+		requestNo, from)
+	return c.GetContentTree().GetFiles(), err
 }
 
-func queryDaemon(tx store.Reader, where string, arg any) (d Daemon, ok bool, err error) {
-	err = tx.QueryRow(`SELECT daemon_no, id, name, online FROM daemons WHERE `+where, arg).
+// daemonOf finds a daemon; NotFound also for one that was forgotten.
+func daemonOf(tx store.Reader, id uuid.UUID) (d Daemon, err error) {
+	err = tx.QueryRow(`SELECT daemon_no, id, name, online FROM daemons WHERE id = ? AND forgotten_at IS NULL`, id).
 		Scan(&d.Ref.No, &d.Ref.ID, &d.Name, &d.Online)
-	ok, err = store.Found(err)
-	return d, ok, err
+	if fault.Is(err, fault.NotFound) {
+		err = fault.New(fault.NotFound, "there is no daemon %s", id)
+	}
+	return d, err
 }
 
 // pruneRequests deletes up to limit ended requests that began before the time and hold no tree.
@@ -264,7 +176,7 @@ func pruneLooks(tx *store.Tx, before int64, limit int) (int64, error) {
 		ORDER BY request_no LIMIT ?3)`
 	scope := int32(pb.InventoryScope_INVENTORY_SCOPE_STORAGE)
 	if _, err := tx.Exec(`DELETE FROM daemon_commands WHERE job_no IS NULL AND state = 'closed' AND command_no IN
-		(SELECT command_no FROM inventory_queries WHERE request_no IN `+old+`)`, scope, before, limit); err != nil {
+		(SELECT command_no FROM inventory_requests WHERE request_no IN `+old+`)`, scope, before, limit); err != nil {
 		return 0, err
 	}
 	res, err := tx.Exec(`DELETE FROM inventory_requests WHERE request_no IN `+old, scope, before, limit)

@@ -13,10 +13,6 @@ import (
 )
 
 func selectViews(tx store.Reader, daemonNo int64) ([]View, error) {
-	return queryViews(tx, `daemon_no = ?`, daemonNo)
-}
-
-func queryViews(tx store.Reader, where string, args ...any) ([]View, error) {
 	return store.All(tx, func(row *store.Row) (View, error) {
 		var (
 			v        View
@@ -28,7 +24,7 @@ func queryViews(tx store.Reader, where string, args ...any) ([]View, error) {
 		v.Revision = uint64(revision)
 		return v, nil
 	}, `SELECT daemon_no, scope, state_epoch, revision, request_no, entries, committed_at FROM daemon_views
-		WHERE `+where+` ORDER BY scope`, args...)
+		WHERE daemon_no = ? ORDER BY scope`, daemonNo)
 }
 
 func selectLeftOut(tx store.Reader, daemonNo int64) (*pb.Unhashed, error) {

@@ -34,7 +34,7 @@ const (
 	maxFaults = 1
 )
 
-// State tells how far a request or a query is.
+// State tells how far a request is.
 type State string
 
 // The states.
@@ -50,25 +50,39 @@ type ViewKey struct{ DaemonNo int64 }
 // FailureKey is woken when a request for resources has failed.
 type FailureKey struct{}
 
-// Request is one view that control wants of a daemon.
+// Request is one view that control wants of a daemon. It has one query on its way at a time, that of a page, which is known by
+// the number and the ID of its command.
 type Request struct {
-	No         int64
-	ID         uuid.UUID
-	DaemonNo   int64
-	Scope      pb.InventoryScope
-	Purpose    pb.InventoryPurpose
-	Query      *pb.InventoryQuery // without the state of paging
-	State      State
-	Faults     int
-	Restarts   int
-	FirstQuery int64     // query of the first page, since the request was begun last
-	Epoch      uuid.UUID // of the daemon's database that answered; uuid.Nil before
-	Revision   uint64
-	Entries    int64 // of complete pages
-	NextPage   string
-	Error      *pb.ErrorDetail
-	CreatedAt  time.Time
-	FinishedAt time.Time
+	No        int64
+	ID        uuid.UUID
+	Daemon    archive.DaemonRef
+	Scope     pb.InventoryScope
+	Purpose   pb.InventoryPurpose
+	Query     *pb.InventoryQuery // without the state of paging
+	State     State
+	Faults    int
+	Restarts  int
+	Error     *pb.ErrorDetail
+	CreatedAt time.Time
+	progress
+}
+
+// progress is how far a request has come since it was begun last.
+type progress struct {
+	FirstQuery      int64     // of the first page
+	Epoch           uuid.UUID // of the daemon's database that answered; uuid.Nil before
+	Revision        uint64
+	Entries         int64 // of complete pages
+	LastIndex       int64 // CONTENT_TREE: index of the last file, -1 before the first
+	ContentRevision string
+
+	// Of the page that is on its way:
+	CommandNo   int64
+	Page        int // from 0
+	Snapshot    uuid.UUID
+	Chunks      int
+	PageEntries int64
+	DueAt       time.Time // when it times out; zero until the daemon has accepted it
 }
 
 // Full reports whether the request is for all resources of the daemon.
@@ -76,46 +90,9 @@ func (r *Request) Full() bool {
 	return r.Scope == pb.InventoryScope_INVENTORY_SCOPE_RESOURCES && r.Query.GetFilter() == nil && len(r.Query.GetResourceIds()) == 0
 }
 
-// Query is one page of a request on its way, as it is stored.
-type Query struct {
-	No              int64
-	ID              uuid.UUID
-	RequestNo       int64
-	DaemonNo        int64
-	CommandNo       int64
-	CommandID       uuid.UUID
-	Page            int
-	State           State
-	Generation      int64 // of the connection that answers; 0: no answer yet
-	Snapshot        uuid.UUID
-	Revision        uint64
-	Chunks          int // received of the snapshot
-	Entries         int64
-	LastIndex       int64 // CONTENT_TREE: index of the last file, -1 before the first
-	ContentRevision string
-	// AfterIndex and AfterRevision are LastIndex and ContentRevision at the end of the page before.
-	AfterIndex    int64
-	AfterRevision string
-	CreatedAt     time.Time
-}
-
-// Staged is one chunk as it is staged.
-type Staged struct {
-	RequestNo  int64
-	QueryNo    int64
-	ChunkIndex int
-	DaemonNo   int64
-	Generation int64
-	Snapshot   uuid.UUID
-	Entries    int
-	LastIndex  int64
-	Chunk      []byte // deterministic InventoryChunk
-}
-
 // Result is what a complete request found. The entries are read with the package's readers.
 type Result struct {
 	RequestNo int64
-	RequestID uuid.UUID
 	Epoch     uuid.UUID // (Epoch, Revision) is the comparable pair (archive 5.4)
 	Revision  uint64
 	Entries   int64
@@ -175,4 +152,26 @@ func IsFile(f *pb.FileEntry) bool {
 type Storage struct {
 	Entry  *pb.StorageEntry
 	SeenAt time.Time
+}
+
+// Daemon is what the inventory looks at of a daemon.
+type Daemon struct {
+	Ref    archive.DaemonRef
+	Name   string
+	Online bool
+}
+
+// Filter selects stored resources. Zero fields select all.
+type Filter struct {
+	DaemonNo int64
+	Text     string // part of the name, without regard to case
+	Identity *pb.ResourceIdentity
+	Absent   bool  // also absent ones
+	Since    int64 // only those that a request with this first query, or a later one, has seen
+}
+
+// Place is a place in the list of resources.
+type Place struct {
+	Name string
+	No   int64
 }

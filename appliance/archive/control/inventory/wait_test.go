@@ -39,7 +39,7 @@ func TestStorageInChunksAndPages(t *testing.T) {
 	}
 }
 
-func TestWaiterReadsWhatWasNotHandedOver(t *testing.T) {
+func TestWaiterLearnsOfAnUnknownOutcomeAndOfAForgottenDaemon(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	d := r.daemon("nas")
