@@ -1202,7 +1202,6 @@ CREATE TABLE archive_route_updates (
   creation_command_id BLOB    NOT NULL CHECK (length(creation_command_id) = 16),
   sequence            INTEGER NOT NULL CHECK (sequence >= 1),
   update_id           BLOB    NOT NULL CHECK (length(update_id) = 16),
-  buffered            INTEGER NOT NULL DEFAULT 0 CHECK (buffered IN (0, 1)), -- arrived above a gap, not applied
   message             BLOB    NOT NULL,     -- RouteUpdate
   received_at         INTEGER NOT NULL,
   PRIMARY KEY (route_no, side, creation_command_id, sequence)

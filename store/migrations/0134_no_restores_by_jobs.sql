@@ -43,3 +43,7 @@ UPDATE inventory_requests SET command_no = coalesce((SELECT max(c.command_no) FR
   JOIN daemon_commands c ON c.command_no = q.command_no WHERE q.request_no = inventory_requests.request_no), 0);
 UPDATE inventory_requests SET state = 'failed' WHERE state = 'open' AND command_no = 0;
 DROP TABLE inventory_queries;
+
+-- Route updates above a gap are no longer kept. They were not acknowledged, so their daemons still have them.
+DELETE FROM archive_route_updates WHERE buffered = 1;
+ALTER TABLE archive_route_updates DROP COLUMN buffered;

@@ -2,6 +2,7 @@ package route
 
 import (
 	"fmt"
+	"strings"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -142,13 +143,6 @@ func roleName(r pb.ParticipantRole) string {
 	return "the target"
 }
 
-func stateName(s pb.RouteState) string { return trimEnum(s.String(), "ROUTE_STATE_") }
+func stateName(s pb.RouteState) string { return strings.TrimPrefix(s.String(), "ROUTE_STATE_") }
 
-func kindName(k pb.RouteKind) string { return trimEnum(k.String(), "ROUTE_KIND_") }
-
-func trimEnum(s, prefix string) string {
-	if len(s) > len(prefix) && s[:len(prefix)] == prefix {
-		return s[len(prefix):]
-	}
-	return s
-}
+func kindName(k pb.RouteKind) string { return strings.TrimPrefix(k.String(), "ROUTE_KIND_") }

@@ -99,8 +99,6 @@ func TestPlaceDecidesEveryArrival(t *testing.T) {
 		{"same ID, next sequence", u(3, "b"), nil, u(2, "b"), conflict},
 		{"same ID, high sequence", u(9, "b"), nil, u(2, "b"), conflict},
 		{"sequence too high", u(4, "d"), nil, nil, tooHigh},
-		{"repetition of a buffered one", u(5, "e"), u(5, "e"), u(5, "e"), repeated},
-		{"other content than a buffered one", u(5, "f"), u(5, "e"), nil, conflict},
 		{"lower than stored, unknown", u(1, "y"), nil, nil, conflict},
 		{"no sequence", u(0, "z"), nil, nil, conflict},
 		{"a sequence beyond all", u(1<<63, "z"), nil, nil, conflict},

@@ -26,30 +26,19 @@ func view(tx store.Reader, row Route) (View, error) {
 }
 
 // List reads the routes in the order of their creation, removed ones only when asked.
-func (r *Routes) List(ctx context.Context, removed bool) ([]View, error) {
-	var out []View
-	for after := int64(0); ; {
-		n := 0
-		err := r.store.View(ctx, func(tx store.Reader) error {
-			rows, err := selectRoutes(tx, removed, after, 100)
+func (r *Routes) List(ctx context.Context, removed bool) (out []View, err error) {
+	err = r.store.View(ctx, func(tx store.Reader) error {
+		rows, err := selectRoutes(tx, removed)
+		for _, row := range rows {
+			v, err := view(tx, row)
 			if err != nil {
 				return err
 			}
-			for _, row := range rows {
-				v, err := view(tx, row)
-				if err != nil {
-					return err
-				}
-				out = append(out, v)
-				after = row.No
-			}
-			n = len(rows)
-			return nil
-		})
-		if err != nil || n < 100 {
-			return out, err
+			out = append(out, v)
 		}
-	}
+		return err
+	})
+	return out, err
 }
 
 // Show reads one route, by its ID or its name, with the newest updates of both sides; NotFound without it.

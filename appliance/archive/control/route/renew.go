@@ -46,30 +46,18 @@ func (r *Routes) replaceDropped(tx *store.Tx, row *Route, f Facts) error {
 	if err := r.remove(tx, row, false); err != nil {
 		return err
 	}
-	next := Route{ID: uuid.New(), Name: row.Name, Message: proto.CloneOf(row.Message), State: pb.RouteState_ROUTE_STATE_PROVISIONING,
-		CreatedAt: tx.Now(), UpdatedAt: tx.Now(), Source: row.Source, Target: row.Target}
-	next.Message.RouteId = next.ID.String()
-	if err := insertRoute(tx, &next); err != nil {
-		return err
-	}
-	if err := r.probeSource(tx, &next); err != nil {
-		return err
-	}
-	return r.settle(tx, next.No)
+	id, m := uuid.New(), proto.CloneOf(row.Message)
+	m.RouteId = id.String()
+	return r.begin(tx, &Route{ID: id, Name: row.Name, Message: m, Source: row.Source, Target: row.Target})
 }
 
 // reset forgets what the side's daemon was asked last.
 func (r *Routes) reset(tx *store.Tx, s *Side) error {
-	if s.LatestNo != 0 {
-		if err := r.o.Commands.Close(tx, s.LatestNo); err != nil {
-			return err
-		}
+	s.Nonce, s.Error, s.Probe = "", nil, nil
+	if s.LatestNo == 0 {
+		return nil
 	}
-	if err := dropBuffered(tx, s); err != nil {
-		return err
-	}
-	s.Nonce, s.Error, s.Probe, s.UpdatedAt = "", nil, nil, tx.Now()
-	return nil
+	return r.o.Commands.Close(tx, s.LatestNo)
 }
 
 // probeSource asks the source for a new probe.
@@ -94,8 +82,7 @@ func (r *Routes) formerly(tx *store.Tx, row *Route, s *Side, snap *pb.RouteSnaps
 		return false, nil // compared as any other
 	}
 	if creation != s.Creation {
-		c, ok, err := routeCreation(tx, s.Daemon.No, creation)
-		if err != nil || !ok || c.GetRoute().GetRouteId() != row.ID.String() || c.GetSide() != s.Role {
+		if ok, err := isCreation(tx, row.ID, s, creation); !ok {
 			return false, err
 		}
 	}
@@ -103,19 +90,11 @@ func (r *Routes) formerly(tx *store.Tx, row *Route, s *Side, snap *pb.RouteSnaps
 		return false, err
 	}
 	s.Creation, s.Latest, s.Accepted = creation, creation, true
-	first, err := oldestApplied(tx, s)
-	if err != nil {
-		return false, err
-	}
-	s.LastSequence = max(first, 1) - 1 // what is not kept any more was applied
-	s.State = pb.RouteState_ROUTE_STATE_PROVISIONING
-	s.AskedAfter = 0
-	for {
-		u, ok, err := routeUpdateAt(tx, s, s.LastSequence+1)
-		if err != nil || !ok {
-			s.AskedAfter = s.LastSequence // all of it was acknowledged
-			return true, err
-		}
+	s.LastSequence, s.State = 0, pb.RouteState_ROUTE_STATE_PROVISIONING
+	kept, err := history(tx, s)
+	for _, u := range kept {
 		s.apply(u.Message)
 	}
+	s.AskedAfter = s.LastSequence // all of it was acknowledged
+	return true, err
 }

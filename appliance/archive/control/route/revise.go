@@ -68,7 +68,7 @@ func (r *Routes) Set(ctx context.Context, id uuid.UUID, c Change) error {
 			return err
 		}
 		row.Message.Options = o
-		if err := updateMessage(tx, &row); err != nil {
+		if err := updateRoute(tx, &row); err != nil {
 			return err
 		}
 		return r.settle(tx, row.No)
@@ -106,7 +106,7 @@ func (r *Routes) revise(tx *store.Tx, row *Route, f Facts) (Facts, error) {
 	}
 	learnt := learn(row.Message.GetSource().GetPeer(), s)
 	if learn(row.Message.GetTarget().GetPeer(), f.Target.Side) || learnt {
-		if err := updateMessage(tx, row); err != nil {
+		if err := updateRoute(tx, row); err != nil {
 			return f, err
 		}
 	}
@@ -134,9 +134,7 @@ func learn(end *pb.PeerEndpoint, s *Side) bool {
 // record of that beside its nonce.
 func newNonce(m *pb.Route) (string, error) {
 	var b [8]byte
-	if _, err := rand.Read(b[:]); err != nil {
-		return "", fault.Wrap(fault.Internal, err, "no random bytes")
-	}
+	rand.Read(b[:])
 	mark, err := versionMark(m)
 	return hex.EncodeToString(b[:]) + mark, err
 }

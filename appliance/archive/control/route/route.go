@@ -16,6 +16,8 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/command"
+	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/wake"
@@ -107,23 +109,27 @@ func (r *Routes) Create(ctx context.Context, n New) (uuid.UUID, error) {
 			}
 			return err
 		}
-		row := Route{ID: id, Name: n.Name, Message: m, State: pb.RouteState_ROUTE_STATE_PROVISIONING, CreatedAt: tx.Now(),
-			UpdatedAt: tx.Now(), Source: s, Target: t}
-		if err := insertRoute(tx, &row); err != nil {
-			return err
-		}
 		if err := audit.RecordAct(ctx, tx, id.String()); err != nil {
 			return err
 		}
-		if err := r.probeSource(tx, &row); err != nil {
-			return err
-		}
-		return r.settle(tx, row.No)
+		return r.begin(tx, &Route{ID: id, Name: n.Name, Message: m, Source: s, Target: t})
 	})
 	if err != nil {
 		return uuid.Nil, err
 	}
 	return id, nil
+}
+
+// begin stores a new route and asks its source for a probe.
+func (r *Routes) begin(tx *store.Tx, row *Route) error {
+	row.State, row.CreatedAt, row.UpdatedAt = pb.RouteState_ROUTE_STATE_PROVISIONING, tx.Now(), tx.Now()
+	if err := insertRoute(tx, row); err != nil {
+		return err
+	}
+	if err := r.probeSource(tx, row); err != nil {
+		return err
+	}
+	return r.settle(tx, row.No)
 }
 
 func validNew(n New) error {
@@ -148,45 +154,42 @@ func validNew(n New) error {
 
 // daemonFor reads a daemon and checks that it can hold the side; wrong is the role that rules it out.
 func daemonFor(tx *store.Tx, field string, id uuid.UUID, wrong pb.ClientRole, k kind) (Daemon, error) {
-	d, ok, err := selectDaemon(tx, id)
+	stored, err := registry.DaemonByID(tx, id)
+	d := Daemon{Ref: stored.Ref(), Name: stored.Name, Online: stored.Online}
 	switch {
+	case fault.Is(err, fault.NotFound) || !stored.ForgottenAt.IsZero():
+		return d, fault.New(fault.NotFound, "there is no daemon %s", id).At(field)
 	case err != nil:
 		return d, err
-	case !ok:
-		return d, fault.New(fault.NotFound, "there is no daemon %s", id).At(field)
-	case d.Role == wrong:
-		return d, fault.Field(field, "daemon %s has the role %s only; %s", d.Name, trimEnum(d.Role.String(), "CLIENT_ROLE_"), archive.BothRoles)
+	case stored.Role == wrong:
+		return d, fault.Field(field, "daemon %s has the role %s only; %s", d.Name, strings.TrimPrefix(stored.Role.String(), "CLIENT_ROLE_"), archive.BothRoles)
 	}
 	for _, c := range []string{"route.provisioning", k.capability} {
-		if !has(d.Capabilities, c) {
+		if !slices.Contains(stored.Capabilities, c) {
 			return d, fault.New(fault.Conflict, "daemon %s does not offer %s (UNSUPPORTED)", d.Name, c).At(field)
 		}
 	}
 	return d, nil
 }
 
-func has(list []string, s string) bool {
-	return slices.Contains(list, s)
-}
-
 // rootFor checks a root against the daemon's storage as far as it is known, or finds the only one of the kind.
 func rootFor(tx *store.Tx, field string, d Daemon, root string, want pb.RootKind) (string, error) {
-	entries, err := selectStorage(tx, d.Ref.No)
+	entries, err := inventory.SelectStorage(tx, d.Ref.No)
 	if err != nil {
 		return "", err
 	}
-	kindText := strings.ToLower(trimEnum(want.String(), "ROOT_KIND_"))
+	kindText := strings.ToLower(strings.TrimPrefix(want.String(), "ROOT_KIND_"))
 	var fit []string
 	for _, e := range entries {
-		if e.GetRootKind() == want {
-			fit = append(fit, e.GetRootId())
+		if e.Entry.GetRootKind() == want {
+			fit = append(fit, e.Entry.GetRootId())
 		}
 	}
 	switch {
 	case root != "" && (len(root) > 160 || strings.ContainsFunc(root, unicode.IsControl)):
 		return "", fault.Field(field, "at most 160 bytes without control characters")
-	case root != "" && len(entries) > 0 && !has(fit, root):
-		return "", fault.Field(field, "daemon %s has no %s root %q; it has %s", d.Name, kindText, root, quoted(fit))
+	case root != "" && len(entries) > 0 && !slices.Contains(fit, root):
+		return "", fault.Field(field, "daemon %s has no %s root %q; it has %s", d.Name, kindText, root, cmp.Or(strings.Join(fit, ", "), "none"))
 	case root != "":
 		return root, nil
 	case len(entries) == 0:
@@ -196,47 +199,36 @@ func rootFor(tx *store.Tx, field string, d Daemon, root string, want pb.RootKind
 	case len(fit) == 0:
 		return "", fault.Field(field, "daemon %s has no %s root", d.Name, kindText)
 	}
-	return "", fault.Field(field, "daemon %s has several %s roots, name one: %s", d.Name, kindText, quoted(fit))
-}
-
-func quoted(list []string) string {
-	if len(list) == 0 {
-		return "none"
-	}
-	return strings.Join(list, ", ")
+	return "", fault.Field(field, "daemon %s has several %s roots, name one: %s", d.Name, kindText, strings.Join(fit, ", "))
 }
 
 // ask has one side created or probed anew with the nonce.
 func (r *Routes) ask(tx *store.Tx, row *Route, role pb.ParticipantRole, nonce string) error {
-	s, known, err := selectSide(tx, row.No, role)
-	if err != nil {
-		return err
-	}
-	id, former := uuid.New(), s.LatestNo
-	c := &pb.Command{CommandId: id.String()}
 	daemon := row.Source.Ref
 	if role == target {
 		daemon = row.Target.Ref
 	}
-	if known && (s.Creation != s.Latest || s.Accepted || s.LastSequence > 0) && !(s.unasked() && !s.Accepted) {
+	s, known, err := sideAt(tx, row.No, daemon.No)
+	if err != nil {
+		return err
+	}
+	id := uuid.New()
+	c := &pb.Command{CommandId: id.String()}
+	isThere := known && (s.Creation != s.Latest || s.Accepted || s.LastSequence > 0) && !(s.unasked() && !s.Accepted)
+	if err := r.reset(tx, &s); err != nil {
+		return err
+	}
+	if isThere {
 		c.Operation = &pb.Command_UpdateRoute{UpdateRoute: &pb.UpdateRoute{Route: row.Message, Side: role,
 			ExpectedSequence: s.LastSequence, ProbeNonce: nonce}}
 	} else {
 		c.Operation = &pb.Command_CreateRoute{CreateRoute: &pb.CreateRoute{Route: row.Message, Side: role, ProbeNonce: nonce}}
 		s = Side{RouteNo: row.No, Role: role, Daemon: daemon, Creation: id, State: pb.RouteState_ROUTE_STATE_PROVISIONING}
 	}
-	if former != 0 {
-		if err := r.o.Commands.Close(tx, former); err != nil {
-			return err
-		}
-	}
-	s.Latest, s.Nonce, s.Accepted, s.FreshAfter, s.UpdatedAt = id, nonce, false, s.LastSequence, tx.Now()
-	s.Error, s.Probe = nil, nil
-	queued, err := r.o.Commands.Enqueue(tx, command.New{Daemon: daemon, Command: c})
-	if err != nil {
+	s.Latest, s.Nonce, s.Accepted, s.FreshAfter = id, nonce, false, s.LastSequence
+	if _, err := r.o.Commands.Enqueue(tx, command.New{Daemon: daemon, Command: c}); err != nil {
 		return err
 	}
-	s.LatestNo = queued.No
 	return putSide(tx, &s)
 }
 
@@ -257,24 +249,21 @@ func (r *Routes) Test(ctx context.Context, id uuid.UUID) error {
 		if err := audit.RecordAct(ctx, tx, id.String()); err != nil {
 			return err
 		}
-		for _, role := range []pb.ParticipantRole{source, target} {
-			s, ok, err := selectSide(tx, row.No, role)
-			if err != nil {
-				return err
-			}
-			if ok && !s.Accepted && s.Error.GetCode() == pb.ErrorCode_ERROR_CODE_TIMEOUT {
+		sides, err := selectSides(tx, row.No)
+		if err != nil {
+			return err
+		}
+		for _, s := range sides {
+			if !s.Accepted && s.Error.GetCode() == pb.ErrorCode_ERROR_CODE_TIMEOUT {
 				// Nobody knows whether the daemon has the command: only the same one may go out again.
 				s.Error = nil
 				if err := r.o.Commands.Grant(tx, s.LatestNo, grantAttempts); err != nil {
 					return err
 				}
-				if err := putSide(tx, &s); err != nil {
-					return err
-				}
-				return r.settle(tx, row.No)
+				return r.save(tx, &s)
 			}
-			if ok && !s.Accepted && !s.refused() && !s.unasked() {
-				return fault.New(fault.Conflict, "%s has not answered the probe before yet", roleName(role))
+			if !s.Accepted && !s.refused() && !s.unasked() {
+				return fault.New(fault.Conflict, "%s has not answered the probe before yet", roleName(s.Role))
 			}
 		}
 		if err := r.probeSource(tx, &row); err != nil {
@@ -321,50 +310,42 @@ func (r *Routes) remove(tx *store.Tx, row *Route, provisioned bool) error {
 			return err
 		}
 	}
-	for _, role := range []pb.ParticipantRole{source, target} {
-		s, ok, err := selectSide(tx, row.No, role)
-		if err != nil {
+	sides, err := selectSides(tx, row.No)
+	if err != nil {
+		return err
+	}
+	for _, s := range sides {
+		if err := r.removeSide(tx, row, &s, provisioned); err != nil {
 			return err
 		}
-		if ok && s.State != pb.RouteState_ROUTE_STATE_REMOVED {
-			if err := r.askRemoval(tx, &s, row.ID, provisioned); err != nil {
-				return err
-			}
-		}
-		if ok {
-			if err := r.clearAlertIfWell(tx, s.Daemon.No); err != nil {
-				return err
-			}
+		if err := r.clearAlertIfWell(tx, s.Daemon.No); err != nil {
+			return err
 		}
 	}
 	return r.settle(tx, row.No)
 }
 
-// askRemoval has the side's daemon remove it, unless it was asked and has not answered.
-func (r *Routes) askRemoval(tx *store.Tx, s *Side, routeID uuid.UUID, provisioned bool) error {
-	asked, err := removalAsked(tx, s.Daemon.No, routeID)
-	if err != nil || asked {
+// removeSide has the side's daemon remove it, if the route is removed and the side is not.
+func (r *Routes) removeSide(tx *store.Tx, row *Route, s *Side, provisioned bool) error {
+	if row.RemovedAt.IsZero() || s.State == pb.RouteState_ROUTE_STATE_REMOVED {
+		return nil
+	}
+	id, err := r.askRemoval(tx, s.Daemon, &pb.RemoveRoute{RouteId: row.ID.String(), Side: s.Role, ExpectedSequence: s.LastSequence,
+		RemoveProvisioned: provisioned})
+	if err != nil || id == uuid.Nil {
 		return err
 	}
-	id := uuid.New()
-	s.Remove, s.UpdatedAt = id, tx.Now()
-	remove := &pb.Command{CommandId: id.String(), Operation: &pb.Command_RemoveRoute{
-		RemoveRoute: &pb.RemoveRoute{RouteId: routeID.String(), Side: s.Role, ExpectedSequence: s.LastSequence,
-			RemoveProvisioned: provisioned}}}
-	if _, err := r.o.Commands.Enqueue(tx, command.New{Daemon: s.Daemon, Command: remove}); err != nil {
-		return err
-	}
+	s.Remove = id
 	return putSide(tx, s)
 }
 
-func removalAsked(tx store.Reader, daemonNo int64, routeID uuid.UUID) (bool, error) {
-	pending, err := routeRemovals(tx, daemonNo)
-	for _, c := range pending {
-		if c.GetRemoveRoute().GetRouteId() == routeID.String() {
-			return true, err
-		}
+// askRemoval returns the ID of the new command; uuid.Nil if the daemon was asked before and has not answered.
+func (r *Routes) askRemoval(tx *store.Tx, daemon archive.DaemonRef, m *pb.RemoveRoute) (uuid.UUID, error) {
+	if asked, err := removalAsked(tx, daemon.No, m.GetRouteId()); err != nil || asked {
+		return uuid.Nil, err
 	}
-	return false, err
+	queued, err := r.o.Commands.Enqueue(tx, command.New{Daemon: daemon, Command: &pb.Command{Operation: &pb.Command_RemoveRoute{RemoveRoute: m}}})
+	return queued.ID, err
 }
 
 // alert raises the alert about a daemon's routes.
@@ -380,25 +361,18 @@ func (r *Routes) clearAlertIfWell(tx *store.Tx, daemonNo int64) error {
 	if r.o.Alert == nil {
 		return nil
 	}
-	rows, err := routesOf(tx, daemonNo)
-	if err != nil {
+	if unwell, err := anyUnwell(tx, daemonNo); err != nil || unwell {
 		return err
 	}
-	for _, row := range rows {
-		if !row.RemovedAt.IsZero() {
-			continue
-		}
-		if row.Broken {
-			return nil
-		}
-		for _, role := range []pb.ParticipantRole{source, target} {
-			s, ok, err := selectSide(tx, row.No, role)
-			if err != nil || ok && s.Daemon.No == daemonNo && s.Quarantined {
-				return err
-			}
-		}
-	}
 	return r.o.Alert(tx, daemonNo, "")
+}
+
+// save stores a side and settles its route.
+func (r *Routes) save(tx *store.Tx, s *Side) error {
+	if err := putSide(tx, s); err != nil {
+		return err
+	}
+	return r.settle(tx, s.RouteNo)
 }
 
 // settle judges the route anew, stores what changed, asks the target when its turn has come, and wakes the watchers.
@@ -424,12 +398,8 @@ func (r *Routes) settle(tx *store.Tx, routeNo int64) error {
 	}
 	v := Judge(f)
 	was := row.State == pb.RouteState_ROUTE_STATE_READY
-	detail := v.Error
-	if row.Broken {
-		detail = row.Error
-	}
-	if row.State != v.State || !proto.Equal(row.Error, detail) {
-		row.State, row.Error, row.UpdatedAt = v.State, detail, tx.Now()
+	if row.State != v.State || !proto.Equal(row.Error, v.Error) {
+		row.State, row.Error, row.UpdatedAt = v.State, v.Error, tx.Now()
 		if err := updateRoute(tx, &row); err != nil {
 			return err
 		}

@@ -1,48 +1,33 @@
 package route
 
 import (
+	"slices"
+
 	"github.com/google/uuid"
-	"google.golang.org/protobuf/proto"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/command"
-	"signalbox/appliance/archive/control/inventory"
-	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/archive/jobsql"
 	"signalbox/store"
 )
 
 const routeSelect = `SELECT r.route_no, r.id, r.name, r.route, r.state, r.broken, r.error, r.created_at, r.updated_at, r.removed_at,
-		s.daemon_no, s.id, s.name, s.role, s.online, t.daemon_no, t.id, t.name, t.role, t.online
+		s.daemon_no, s.id, s.name, s.online, t.daemon_no, t.id, t.name, t.online
 	FROM archive_routes r JOIN daemons s ON s.daemon_no = r.source_daemon_no JOIN daemons t ON t.daemon_no = r.target_daemon_no
 	WHERE `
 
 func scanRoute(row *store.Row) (v Route, err error) {
-	var message, detail []byte
 	s, t := &v.Source, &v.Target
-	if err := row.Scan(&v.No, &v.ID, &v.Name, &message, &v.State, &v.Broken, &detail, &v.CreatedAt, &v.UpdatedAt, &v.RemovedAt,
-		&s.Ref.No, &s.Ref.ID, &s.Name, &s.Role, &s.Online, &t.Ref.No, &t.Ref.ID, &t.Name, &t.Role, &t.Online); err != nil {
-		return v, err
-	}
-	v.Message = &pb.Route{}
-	if _, err := archive.ReadStored(message, v.Message); err != nil {
-		return v, err
-	}
-	v.Error, err = archive.ReadStoredDetail(detail)
+	err = row.Scan(&v.No, &v.ID, &v.Name, archive.Column(&v.Message), &v.State, &v.Broken, archive.Column(&v.Error), &v.CreatedAt,
+		&v.UpdatedAt, &v.RemovedAt, &s.Ref.No, &s.Ref.ID, &s.Name, &s.Online, &t.Ref.No, &t.Ref.ID, &t.Name, &t.Online)
 	return v, err
 }
 
-func queryRoutes(tx store.Reader, where string, args ...any) ([]Route, error) {
-	return store.All(tx, scanRoute, routeSelect+where, args...)
-}
-
 func queryRoute(tx store.Reader, where string, args ...any) (Route, bool, error) {
-	list, err := queryRoutes(tx, where, args...)
-	if err != nil || len(list) == 0 {
-		return Route{}, false, err
-	}
-	return list[0], true, nil
+	v, err := scanRoute(tx.QueryRow(routeSelect+where, args...))
+	ok, err := store.Found(err)
+	return v, ok, err
 }
 
 func routeByNo(tx store.Reader, no int64) (Route, bool, error) {
@@ -58,45 +43,28 @@ func routeByName(tx store.Reader, name string) (Route, bool, error) {
 	return queryRoute(tx, `r.name = ? AND r.removed_at IS NULL`, name)
 }
 
-// selectRoutes returns up to limit routes after the number; removed ones only when asked.
-func selectRoutes(tx store.Reader, removed bool, after int64, limit int) ([]Route, error) {
-	return queryRoutes(tx, `r.route_no > ? AND (? OR r.removed_at IS NULL) ORDER BY r.route_no LIMIT ?`, after, removed, limit)
+// selectRoutes returns the routes, removed ones only when asked.
+func selectRoutes(tx store.Reader, removed bool) ([]Route, error) {
+	return store.All(tx, scanRoute, routeSelect+`? OR r.removed_at IS NULL ORDER BY r.route_no`, removed)
 }
 
 // routesOf returns the routes of the daemon that are not removed at both of its sides.
 func routesOf(tx store.Reader, daemonNo int64) ([]Route, error) {
-	return queryRoutes(tx, `(r.source_daemon_no = ?1 OR r.target_daemon_no = ?1) AND r.state <> ?2 ORDER BY r.route_no`, daemonNo,
+	return store.All(tx, scanRoute, routeSelect+`(r.source_daemon_no = ?1 OR r.target_daemon_no = ?1) AND r.state <> ?2 ORDER BY r.route_no`, daemonNo,
 		int32(pb.RouteState_ROUTE_STATE_REMOVED))
 }
 
 func insertRoute(tx *store.Tx, v *Route) error {
-	message, err := archive.Stored(v.Message)
-	if err != nil {
-		return err
-	}
 	res, err := tx.Exec(`INSERT INTO archive_routes (id, name, kind, source_daemon_no, target_daemon_no, route, state, created_at,
 			updated_at) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)`, v.ID, v.Name, int32(v.Message.GetKind()), v.Source.Ref.No, v.Target.Ref.No,
-		message, int32(v.State), v.CreatedAt, v.UpdatedAt)
+		archive.Column(&v.Message), int32(v.State), v.CreatedAt, v.UpdatedAt)
 	v.No = res.LastInsertID()
 	return err
 }
 
 func updateRoute(tx *store.Tx, v *Route) error {
-	detail, err := archive.Stored(v.Error)
-	if err != nil {
-		return err
-	}
-	_, err = tx.Exec(`UPDATE archive_routes SET state = ?, broken = ?, error = ?, updated_at = ?, removed_at = ? WHERE route_no = ?`,
-		int32(v.State), v.Broken, detail, v.UpdatedAt, v.RemovedAt, v.No)
-	return err
-}
-
-func updateMessage(tx *store.Tx, v *Route) error {
-	message, err := archive.Stored(v.Message)
-	if err != nil {
-		return err
-	}
-	_, err = tx.Exec(`UPDATE archive_routes SET route = ? WHERE route_no = ?`, message, v.No)
+	_, err := tx.Exec(`UPDATE archive_routes SET route = ?, state = ?, broken = ?, error = ?, updated_at = ?, removed_at = ? WHERE route_no = ?`,
+		archive.Column(&v.Message), int32(v.State), v.Broken, archive.Column(&v.Error), v.UpdatedAt, v.RemovedAt, v.No)
 	return err
 }
 
@@ -108,25 +76,11 @@ const sideSelect = `SELECT s.route_no, s.side, s.daemon_no, d.id, s.creation_com
 	WHERE `
 
 func scanSide(row *store.Row) (s Side, err error) {
-	var (
-		probe, detail                []byte
-		remove                       uuid.NullUUID
-		last, freshAfter, askedAfter int64
-	)
-	err = row.Scan(&s.RouteNo, &s.Role, &s.Daemon.No, &s.Daemon.ID, &s.Creation, &s.Latest,
-		&s.LatestNo, &s.Accepted, &s.Nonce, &last, &freshAfter, &s.State, &probe, &detail, &s.Quarantined, &s.Quarantine, &s.AskedNo,
-		&askedAfter, &remove, &s.UpdatedAt)
-	if err != nil {
-		return s, err
-	}
-	s.LastSequence, s.FreshAfter, s.AskedAfter, s.Remove = uint64(last), uint64(freshAfter), uint64(askedAfter), remove.UUID
-	if probe != nil {
-		s.Probe = &pb.ProbeResult{}
-		if _, err := archive.ReadStored(probe, s.Probe); err != nil {
-			return s, err
-		}
-	}
-	s.Error, err = archive.ReadStoredDetail(detail)
+	var remove uuid.NullUUID
+	err = row.Scan(&s.RouteNo, &s.Role, &s.Daemon.No, &s.Daemon.ID, &s.Creation, &s.Latest, &s.LatestNo, &s.Accepted, &s.Nonce,
+		&s.LastSequence, &s.FreshAfter, &s.State, archive.Column(&s.Probe), archive.Column(&s.Error), &s.Quarantined, &s.Quarantine,
+		&s.AskedNo, &s.AskedAfter, &remove, &s.UpdatedAt)
+	s.Remove = remove.UUID
 	return s, err
 }
 
@@ -138,11 +92,30 @@ func querySide(tx store.Reader, where string, args ...any) (Side, bool, error) {
 
 // selectSides reads the sides that a route has. Every step of a job asks for both.
 func selectSides(tx store.Reader, routeNo int64) ([]Side, error) {
-	return store.All(tx, scanSide, sideSelect+`s.route_no = `+command.NumberParam, routeNo)
+	return store.All(tx, scanSide, sideSelect+`s.route_no = `+command.NumberParam+` ORDER BY s.side`, routeNo)
 }
 
-func selectSide(tx store.Reader, routeNo int64, role pb.ParticipantRole) (Side, bool, error) {
-	return querySide(tx, `s.route_no = ? AND s.side = ?`, routeNo, int32(role))
+// sideAt finds the daemon's side of a route: it cannot have both.
+func sideAt(tx store.Reader, routeNo, daemonNo int64) (Side, bool, error) {
+	return querySide(tx, `s.route_no = ? AND s.daemon_no = ?`, routeNo, daemonNo)
+}
+
+// toldSide finds the side that a daemon names in a message.
+func toldSide(tx store.Reader, daemonNo int64, routeID string, role pb.ParticipantRole) (Side, bool, error) {
+	id, err := uuid.Parse(routeID)
+	if err != nil {
+		return Side{}, false, nil
+	}
+	return querySide(tx, `s.route_no = (SELECT route_no FROM archive_routes WHERE id = ?) AND s.side = ? AND s.daemon_no = ?`, id,
+		int32(role), daemonNo)
+}
+
+// anyUnwell reports whether a route of the daemon that is not removed is broken, or in quarantine at this daemon.
+func anyUnwell(tx store.Reader, daemonNo int64) (found bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_routes r WHERE ?1 IN (r.source_daemon_no, r.target_daemon_no)
+		AND r.removed_at IS NULL AND (r.broken OR EXISTS (SELECT 1 FROM archive_route_sides s
+			WHERE s.route_no = r.route_no AND s.daemon_no = ?1 AND s.quarantined)))`, daemonNo).Scan(&found)
+	return found, err
 }
 
 // sideOfCommand finds the side by the ID of its latest or removing command.
@@ -151,15 +124,7 @@ func sideOfCommand(tx store.Reader, id uuid.UUID) (Side, bool, error) {
 }
 
 func putSide(tx *store.Tx, s *Side) error {
-	probe, err := archive.Stored(s.Probe)
-	if err != nil {
-		return err
-	}
-	detail, err := archive.Stored(s.Error)
-	if err != nil {
-		return err
-	}
-	_, err = tx.Exec(`INSERT INTO archive_route_sides (route_no, side, daemon_no, creation_command_id, latest_command_id, accepted,
+	_, err := tx.Exec(`INSERT INTO archive_route_sides (route_no, side, daemon_no, creation_command_id, latest_command_id, accepted,
 			nonce, last_sequence, fresh_after, state, probe, error, quarantined, quarantine, asked_no, asked_after, remove_command_id,
 			updated_at)
 		VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
@@ -170,117 +135,53 @@ func putSide(tx *store.Tx, s *Side) error {
 			asked_no = excluded.asked_no, asked_after = excluded.asked_after, remove_command_id = excluded.remove_command_id,
 			updated_at = excluded.updated_at`,
 		s.RouteNo, int32(s.Role), s.Daemon.No, s.Creation, s.Latest, s.Accepted, s.Nonce, int64(s.LastSequence), int64(s.FreshAfter),
-		int32(s.State), probe, detail, s.Quarantined, s.Quarantine, s.AskedNo, int64(s.AskedAfter),
-		store.IDOrNull(s.Remove), s.UpdatedAt)
+		int32(s.State), archive.Column(&s.Probe), archive.Column(&s.Error), s.Quarantined, s.Quarantine, s.AskedNo, int64(s.AskedAfter),
+		store.IDOrNull(s.Remove), tx.Now())
 	return err
 }
 
-const routeUpdateSelect = `SELECT route_no, side, creation_command_id, sequence, update_id, buffered, message, received_at
-	FROM archive_route_updates WHERE `
+const updateSelect = `SELECT side, sequence, message, received_at FROM archive_route_updates WHERE route_no = ? AND side = ? `
 
-func queryRouteUpdates(tx store.Reader, where string, args ...any) ([]Update, error) {
-	return store.All(tx, func(row *store.Row) (Update, error) {
-		var (
-			u        = Update{Message: &pb.RouteUpdate{}}
-			sequence int64
-			message  []byte
-		)
-		if err := row.Scan(&u.RouteNo, &u.Side, &u.Creation, &sequence, &u.ID, &u.Buffered, &message, &u.At); err != nil {
-			return Update{}, err
-		}
-		u.Sequence = uint64(sequence)
-		if _, err := archive.ReadStored(message, u.Message); err != nil {
-			return Update{}, err
-		}
-		return u, nil
-	}, routeUpdateSelect+where, args...)
+func scanUpdate(row *store.Row) (u Update, err error) {
+	err = row.Scan(&u.Side, &u.Sequence, archive.Column(&u.Message), &u.At)
+	return u, err
 }
 
-func routeUpdateAt(tx store.Reader, s *Side, sequence uint64) (Update, bool, error) {
-	return firstUpdate(queryRouteUpdates(tx, `route_no = ? AND side = ? AND creation_command_id = ? AND sequence = ?`, s.RouteNo,
-		int32(s.Role), s.Creation, int64(sequence)))
+// storedUpdate returns the update of the side's creation that meets the condition; nil for none.
+func storedUpdate(tx store.Reader, s *Side, condition string, arg any) (*pb.RouteUpdate, error) {
+	u, err := scanUpdate(tx.QueryRow(updateSelect+`AND creation_command_id = ? AND `+condition, s.RouteNo, int32(s.Role), s.Creation, arg))
+	_, err = store.Found(err)
+	return u.Message, err
 }
 
-func routeUpdateByID(tx store.Reader, s *Side, id uuid.UUID) (Update, bool, error) {
-	return firstUpdate(queryRouteUpdates(tx, `route_no = ? AND side = ? AND creation_command_id = ? AND update_id = ? LIMIT 1`, s.RouteNo,
-		int32(s.Role), s.Creation, id))
+func updateAt(tx store.Reader, s *Side, sequence uint64) (*pb.RouteUpdate, error) {
+	return storedUpdate(tx, s, `sequence = ?`, int64(sequence))
 }
 
-func firstUpdate(list []Update, err error) (Update, bool, error) {
-	if err != nil || len(list) == 0 {
-		return Update{}, false, err
-	}
-	return list[0], true, nil
+func updateByID(tx store.Reader, s *Side, id uuid.UUID) (*pb.RouteUpdate, error) {
+	return storedUpdate(tx, s, `update_id = ? LIMIT 1`, id)
 }
 
-// selectBuffered counts the buffered updates of the side.
-func selectBuffered(tx store.Reader, s *Side) (n int, err error) {
-	err = tx.QueryRow(`SELECT count(*) FROM archive_route_updates WHERE route_no = ? AND side = ? AND creation_command_id = ?
-		AND buffered = 1`, s.RouteNo, int32(s.Role), s.Creation).Scan(&n)
-	return n, err
+// history returns what is kept of the side's creation, oldest first.
+func history(tx store.Reader, s *Side) ([]Update, error) {
+	return store.All(tx, scanUpdate, updateSelect+`AND creation_command_id = ? ORDER BY sequence`, s.RouteNo, int32(s.Role), s.Creation)
 }
 
-// routeUpdates returns up to limit applied updates of the side, newest first.
+// routeUpdates returns up to limit updates of the side, newest first.
 func routeUpdates(tx store.Reader, routeNo int64, role pb.ParticipantRole, limit int) ([]Update, error) {
-	return queryRouteUpdates(tx, `route_no = ? AND side = ? AND buffered = 0 ORDER BY received_at DESC, sequence DESC LIMIT ?`, routeNo,
-		int32(role), limit)
+	return store.All(tx, scanUpdate, updateSelect+`ORDER BY received_at DESC, sequence DESC LIMIT ?`, routeNo, int32(role), limit)
 }
 
-func insertUpdate(tx *store.Tx, u *Update) error {
-	message, err := archive.Stored(u.Message)
-	if err != nil {
+// insertUpdate stores the next update of the side, of which only the newest are kept.
+func insertUpdate(tx *store.Tx, s *Side, id uuid.UUID, u *pb.RouteUpdate) error {
+	sequence := int64(u.GetSequence())
+	if _, err := tx.Exec(`INSERT INTO archive_route_updates (route_no, side, creation_command_id, sequence, update_id, message, received_at)
+		VALUES (?, ?, ?, ?, ?, ?, ?)`, s.RouteNo, int32(s.Role), s.Creation, sequence, id, archive.Column(&u), tx.Now()); err != nil {
 		return err
 	}
-	_, err = tx.Exec(`INSERT INTO archive_route_updates (route_no, side, creation_command_id, sequence, update_id, buffered, message,
-			received_at) VALUES (?, ?, ?, ?, ?, ?, ?, ?)`, u.RouteNo, int32(u.Side), u.Creation, int64(u.Sequence), u.ID, u.Buffered,
-		message, u.At)
-	return err
-}
-
-func markApplied(tx *store.Tx, u *Update) error {
-	_, err := tx.Exec(`UPDATE archive_route_updates SET buffered = 0 WHERE route_no = ? AND side = ? AND creation_command_id = ?
-		AND sequence = ?`, u.RouteNo, int32(u.Side), u.Creation, int64(u.Sequence))
-	return err
-}
-
-// oldestApplied is the sequence of the oldest applied update that is kept of the side's creation; 0 when there is none.
-func oldestApplied(tx store.Reader, s *Side) (sequence uint64, err error) {
-	var n int64
-	err = tx.QueryRow(`SELECT coalesce(min(sequence), 0) FROM archive_route_updates WHERE route_no = ? AND side = ?
-		AND creation_command_id = ? AND buffered = 0`, s.RouteNo, int32(s.Role), s.Creation).Scan(&n)
-	return uint64(n), err
-}
-
-// trimUpdates deletes the updates of the side's creation through the sequence.
-func trimUpdates(tx *store.Tx, s *Side, through uint64) error {
 	_, err := tx.Exec(`DELETE FROM archive_route_updates WHERE route_no = ? AND side = ? AND creation_command_id = ? AND sequence <= ?`,
-		s.RouteNo, int32(s.Role), s.Creation, int64(through))
+		s.RouteNo, int32(s.Role), s.Creation, sequence-archive.KeptRouteUpdates)
 	return err
-}
-
-func dropBuffered(tx *store.Tx, s *Side) error {
-	_, err := tx.Exec(`DELETE FROM archive_route_updates WHERE route_no = ? AND side = ? AND creation_command_id = ? AND buffered = 1`,
-		s.RouteNo, int32(s.Role), s.Creation)
-	return err
-}
-
-func selectDaemon(tx store.Reader, id uuid.UUID) (d Daemon, ok bool, err error) {
-	err = tx.QueryRow(`SELECT daemon_no, id, name, role, online FROM daemons WHERE id = ? AND forgotten_at IS NULL`, id).
-		Scan(&d.Ref.No, &d.Ref.ID, &d.Name, &d.Role, &d.Online)
-	if ok, err = store.Found(err); !ok {
-		return d, false, err
-	}
-	d.Capabilities, err = registry.DaemonCapabilities(tx, d.Ref.No)
-	return d, err == nil, err
-}
-
-func selectStorage(tx store.Reader, daemonNo int64) ([]*pb.StorageEntry, error) {
-	list, err := inventory.SelectStorage(tx, daemonNo)
-	var out []*pb.StorageEntry
-	for _, s := range list {
-		out = append(out, s.Entry)
-	}
-	return out, err
 }
 
 // routeJobs returns IDs of active jobs that use the route, up to limit.
@@ -302,32 +203,25 @@ func anyRequestOpen(tx store.Reader, daemonNo int64) (open bool, err error) {
 	return open, err
 }
 
-// routeCreation returns the CreateRoute of the daemon with the ID.
-func routeCreation(tx store.Reader, daemonNo int64, id uuid.UUID) (*pb.CreateRoute, bool, error) {
-	var payload []byte
-	err := tx.QueryRow(`SELECT payload FROM daemon_commands WHERE id = ? AND daemon_no = ? AND kind = ?`, id, daemonNo,
-		int32(archive.CreateRoute)).Scan(&payload)
-	if ok, err := store.Found(err); !ok {
-		return nil, false, err
-	}
-	c := &pb.Command{}
-	_, err = archive.ReadStored(payload, c)
-	return c.GetCreateRoute(), err == nil && c.GetCreateRoute() != nil, err
+func queryCommands(tx store.Reader, where string, args ...any) ([]*pb.Command, error) {
+	return store.All(tx, func(row *store.Row) (c *pb.Command, err error) {
+		err = row.Scan(archive.Column(&c))
+		return c, err
+	}, `SELECT payload FROM daemon_commands WHERE `+where, args...)
 }
 
-// routeRemovals returns the payloads of RemoveRoute commands of the daemon that are not answered.
-func routeRemovals(tx store.Reader, daemonNo int64) ([]*pb.Command, error) {
-	blobs, err := store.Column[[]byte](tx, `SELECT payload FROM daemon_commands WHERE daemon_no = ? AND kind = ? AND state IN ('pending', 'sent')
-		ORDER BY command_no`, daemonNo, int32(archive.RemoveRoute))
-	var out []*pb.Command
-	for _, b := range blobs {
-		c := &pb.Command{}
-		if err := proto.Unmarshal(b, c); err != nil {
-			return nil, err
-		}
-		out = append(out, c)
-	}
-	return out, err
+// isCreation reports whether control has sent the side's daemon a CreateRoute for it with the ID.
+func isCreation(tx store.Reader, routeID uuid.UUID, s *Side, id uuid.UUID) (bool, error) {
+	list, err := queryCommands(tx, `id = ? AND daemon_no = ?`, id, s.Daemon.No)
+	return slices.ContainsFunc(list, func(c *pb.Command) bool {
+		return c.GetCreateRoute().GetRoute().GetRouteId() == routeID.String() && c.GetCreateRoute().GetSide() == s.Role
+	}), err
+}
+
+// removalAsked reports whether the daemon has a RemoveRoute for the route to answer.
+func removalAsked(tx store.Reader, daemonNo int64, routeID string) (bool, error) {
+	list, err := queryCommands(tx, `daemon_no = ? AND kind = ? AND state IN ('pending', 'sent')`, daemonNo, int32(archive.RemoveRoute))
+	return slices.ContainsFunc(list, func(c *pb.Command) bool { return c.GetRemoveRoute().GetRouteId() == routeID }), err
 }
 
 // forgetRoutes deletes the removed routes of a daemon. Routes that a job names stay with it.

@@ -36,11 +36,9 @@ func (r *Route) Streams() bool { return len(archive.StreamWays(r.Message.GetWays
 
 // Daemon is what routes look at of a daemon.
 type Daemon struct {
-	Ref          archive.DaemonRef
-	Name         string
-	Role         pb.ClientRole
-	Online       bool
-	Capabilities []string
+	Ref    archive.DaemonRef
+	Name   string
+	Online bool
 }
 
 // Side is one side of a route, once its daemon was asked to create it.
@@ -84,12 +82,8 @@ func (s *Side) refused() bool { return !s.Accepted && s.Error != nil }
 
 // Update is one stored update.
 type Update struct {
-	RouteNo  int64
 	Side     pb.ParticipantRole
-	Creation uuid.UUID
 	Sequence uint64
-	ID       uuid.UUID
-	Buffered bool // arrived above a gap and not applied
 	Message  *pb.RouteUpdate
 	At       time.Time
 }

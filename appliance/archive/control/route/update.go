@@ -2,7 +2,6 @@ package route
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
 
@@ -14,9 +13,6 @@ import (
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
-
-// maxBuffered is how many updates above a gap are kept (archive 6.4).
-const maxBuffered = 16
 
 // arrival is what an update is to the side it belongs to.
 type arrival int
@@ -59,11 +55,11 @@ func (r *Routes) Update(ctx context.Context, link archive.Link, u *pb.RouteUpdat
 		if err := r.o.Fence(tx, link); err != nil {
 			return err
 		}
-		s, ok, err := r.sideOf(tx, link, u)
+		s, ok, err := toldSide(tx, link.Daemon.No, u.GetRouteId(), u.GetSide())
 		if err != nil {
 			return err
 		}
-		if !ok {
+		if !ok || s.Creation.String() != u.GetCreationCommandId() {
 			return r.askUnknown(tx, link.Daemon)
 		}
 		acked, err := r.arrived(tx, &s, id, u)
@@ -77,21 +73,6 @@ func (r *Routes) Update(ctx context.Context, link archive.Link, u *pb.RouteUpdat
 		return nil
 	})
 	return ack, err
-}
-
-// sideOf finds the side that an update is of; false when control knows no such creation at this daemon.
-func (r *Routes) sideOf(tx *store.Tx, link archive.Link, u *pb.RouteUpdate) (Side, bool, error) {
-	id, err := uuid.Parse(u.GetRouteId())
-	if err != nil {
-		return Side{}, false, nil
-	}
-	row, ok, err := ByID(tx, id)
-	if err != nil || !ok {
-		return Side{}, false, err
-	}
-	s, ok, err := selectSide(tx, row.No, u.GetSide())
-	ok = ok && s.Daemon.No == link.Daemon.No && s.Creation.String() == u.GetCreationCommandId()
-	return s, ok, err
 }
 
 // askUnknown asks for the routes of a daemon that told of one that control does not know. The answer says what it has.
@@ -108,43 +89,24 @@ func (r *Routes) askUnknown(tx *store.Tx, daemon archive.DaemonRef) error {
 }
 
 func (r *Routes) arrived(tx *store.Tx, s *Side, id uuid.UUID, u *pb.RouteUpdate) (acked bool, err error) {
-	at, _, err := routeUpdateAt(tx, s, u.GetSequence())
+	at, err := updateAt(tx, s, u.GetSequence())
 	if err != nil {
 		return false, err
 	}
-	byID, _, err := routeUpdateByID(tx, s, id)
+	byID, err := updateByID(tx, s, id)
 	if err != nil {
 		return false, err
 	}
-	row := Update{RouteNo: s.RouteNo, Side: s.Role, Creation: s.Creation, Sequence: u.GetSequence(), ID: id, Message: u, At: tx.Now()}
-	switch place(s.LastSequence, u, at.Message, byID.Message) {
+	switch place(s.LastSequence, u, at, byID) {
 	case repeated:
-		// One that is buffered is not persisted in order: its acknowledgement does not cover it.
 		return true, nil
 	case inOrder:
-		if err := insertUpdate(tx, &row); err != nil {
+		if err := insertUpdate(tx, s, id, u); err != nil {
 			return false, err
 		}
 		s.apply(u)
-		if err := r.drain(tx, s); err != nil {
-			return false, err
-		}
-		s.UpdatedAt = tx.Now()
-		if err := errors.Join(putSide(tx, s), trim(tx, s)); err != nil {
-			return false, err
-		}
-		return true, r.settle(tx, s.RouteNo)
-	case tooHigh:
-		n, err := selectBuffered(tx, s)
-		if err != nil {
-			return false, err
-		}
-		if n < maxBuffered {
-			row.Buffered = true
-			if err := insertUpdate(tx, &row); err != nil {
-				return false, err
-			}
-		}
+		return true, r.save(tx, s)
+	case tooHigh: // it is not kept: the daemon's history has it, and it comes again until it is acknowledged
 		return false, r.quarantine(tx, s, fmt.Sprintf("update %d came after update %d", u.GetSequence(), s.LastSequence))
 	}
 	return false, r.quarantine(tx, s, fmt.Sprintf("update %d came with other content than the stored one", u.GetSequence()))
@@ -168,28 +130,6 @@ func (s *Side) apply(u *pb.RouteUpdate) {
 	}
 }
 
-// trim keeps the newest updates of the side.
-func trim(tx *store.Tx, s *Side) error {
-	if s.LastSequence <= archive.KeptRouteUpdates {
-		return nil
-	}
-	return trimUpdates(tx, s, s.LastSequence-archive.KeptRouteUpdates)
-}
-
-// drain applies the buffered updates that a filled gap has joined to the others.
-func (r *Routes) drain(tx *store.Tx, s *Side) error {
-	for {
-		next, ok, err := routeUpdateAt(tx, s, s.LastSequence+1)
-		if err != nil || !ok {
-			return err
-		}
-		if err := markApplied(tx, &next); err != nil {
-			return err
-		}
-		s.apply(next.Message)
-	}
-}
-
 // quarantine keeps the route from being ready until the daemon's history was compared, and asks for it once.
 func (r *Routes) quarantine(tx *store.Tx, s *Side, why string) error {
 	asking := false
@@ -201,16 +141,13 @@ func (r *Routes) quarantine(tx *store.Tx, s *Side, why string) error {
 	} else if !s.renewed() {
 		s.Quarantine = why
 	}
-	s.Quarantined, s.UpdatedAt = true, tx.Now()
+	s.Quarantined = true
 	if !asking {
 		no, err := r.o.Ask(tx, s.Daemon)
 		if err != nil && !fault.Is(err, fault.Unavailable) {
 			return err
 		}
 		s.AskedNo, s.AskedAfter = no, s.LastSequence
-	}
-	if err := putSide(tx, s); err != nil {
-		return err
 	}
 	row, _, err := routeByNo(tx, s.RouteNo)
 	if err == nil && !asking && row.RemovedAt.IsZero() {
@@ -219,64 +156,5 @@ func (r *Routes) quarantine(tx *store.Tx, s *Side, why string) error {
 	if err != nil {
 		return err
 	}
-	return r.settle(tx, s.RouteNo)
-}
-
-// commandAccepted is told that a daemon has accepted a route command.
-func (r *Routes) commandAccepted(tx *store.Tx, id uuid.UUID) error {
-	s, ok, err := sideOfCommand(tx, id)
-	if err != nil || !ok || s.Latest != id || s.unasked() {
-		return err // a removal is answered by an update
-	}
-	s.Accepted, s.UpdatedAt = true, tx.Now()
-	if s.Error != nil && s.LastSequence <= s.FreshAfter {
-		s.Error = nil // it was of the wait for this answer
-	}
-	if err := putSide(tx, &s); err != nil {
-		return err
-	}
-	return r.settle(tx, s.RouteNo)
-}
-
-// commandRejected is told that a daemon has refused a route command.
-func (r *Routes) commandRejected(tx *store.Tx, id uuid.UUID, detail *pb.ErrorDetail) error {
-	if detail.GetCode() == 0 {
-		detail = &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_INTERNAL, Message: "the daemon refused without a reason"}
-	}
-	s, ok, err := sideOfCommand(tx, id)
-	if err != nil || !ok || s.Latest == id && s.unasked() {
-		return err
-	}
-	s.UpdatedAt = tx.Now()
-	switch {
-	case s.Remove == id && detail.GetCode() == pb.ErrorCode_ERROR_CODE_NOT_FOUND:
-		s.State = pb.RouteState_ROUTE_STATE_REMOVED
-	case s.Remove == id:
-		s.Error = detail
-	default:
-		s.Accepted, s.Error = false, detail
-	}
-	if detail.GetCode() == pb.ErrorCode_ERROR_CODE_STALE_SEQUENCE {
-		return r.quarantine(tx, &s, "the daemon and the server are at different sequence numbers")
-	}
-	if err := putSide(tx, &s); err != nil {
-		return err
-	}
-	return r.settle(tx, s.RouteNo)
-}
-
-// commandExhausted is told that a route command was sent as often as it may be and not answered. A late answer still
-// counts; Test lets the same command go out again.
-func (r *Routes) commandExhausted(tx *store.Tx, id uuid.UUID) error {
-	s, ok, err := sideOfCommand(tx, id)
-	if err != nil || !ok || s.Latest == id && (s.Accepted || s.unasked()) {
-		return err
-	}
-	s.Error = &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_TIMEOUT, Retryable: true,
-		Message: "the daemon did not acknowledge the command; test the route to send it again"}
-	s.UpdatedAt = tx.Now()
-	if err := putSide(tx, &s); err != nil {
-		return err
-	}
-	return r.settle(tx, s.RouteNo)
+	return r.save(tx, s)
 }

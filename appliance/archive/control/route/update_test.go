@@ -99,8 +99,9 @@ func TestUpdateRows(t *testing.T) {
 			t.Errorf("an update above a gap is acknowledged: %v", ack)
 		}
 		r.wantState(pb.RouteState_ROUTE_STATE_DEGRADED, "update 4 came after update 2")
-		// What fills the gap applies both, but only the snapshot ends the quarantine.
-		if ack := r.s.send(lost); ack.GetPersistedThrough() != 4 {
+		// The daemon sends both again, but only the snapshot ends the quarantine.
+		r.s.send(lost)
+		if ack := r.s.send(later); ack.GetPersistedThrough() != 4 {
 			t.Errorf("ack: %v", ack)
 		}
 		r.wantState(pb.RouteState_ROUTE_STATE_DEGRADED, "quarantine")
@@ -138,32 +139,37 @@ func TestUpdateRows(t *testing.T) {
 			t.Errorf("ack of the adopted one: %v", ack)
 		}
 	})
-	t.Run("buffer is bounded", func(t *testing.T) {
+	t.Run("many above a gap", func(t *testing.T) {
 		t.Parallel()
 		r := made(t)
 		r.s.next(&pb.Command{}, pb.RouteState_ROUTE_STATE_PROBING)
 		for range 30 {
 			r.s.send(r.s.next(&pb.Command{}, pb.RouteState_ROUTE_STATE_PROBING))
 		}
-		if n := r.count(`SELECT count(*) FROM archive_route_updates WHERE buffered = 1`); n != 16 {
-			t.Errorf("%d updates are buffered", n)
+		if n := r.count(`SELECT count(*) FROM archive_route_updates WHERE sequence > 2`); n != 0 {
+			t.Errorf("%d updates above the gap are stored", n)
 		}
 		r.s.tell(r.s.one(), r.s.snapshot()) // asked once
 		if v := r.view(); v.SourceSide.LastSequence != 33 || v.SourceSide.Quarantined {
 			t.Errorf("%+v", v.SourceSide)
 		}
 	})
-	t.Run("buffered content differs from the snapshot", func(t *testing.T) {
+	t.Run("a gap that the snapshot is too old to fill", func(t *testing.T) {
 		t.Parallel()
 		r := made(t)
 		r.s.next(&pb.Command{}, pb.RouteState_ROUTE_STATE_PROBING)
-		u := r.s.next(&pb.Command{}, pb.RouteState_ROUTE_STATE_READY)
+		early := r.s.snapshot()
+		r.s.next(&pb.Command{}, pb.RouteState_ROUTE_STATE_PROBING)
+		u := r.s.next(&pb.Command{}, pb.RouteState_ROUTE_STATE_PROBING)
 		r.s.send(u)
-		changed := proto.CloneOf(u)
-		changed.State = pb.RouteState_ROUTE_STATE_PROBING
-		r.s.log[3] = changed
+		r.s.tell(r.s.one(), early)
+		if ack := r.s.send(u); ack != nil || !r.view().SourceSide.Quarantined {
+			t.Errorf("sent again: %v, %+v", ack, r.view().SourceSide)
+		}
 		r.s.tell(r.s.one(), r.s.snapshot())
-		r.wantState(pb.RouteState_ROUTE_STATE_FAILED, "update 4 differs")
+		if v := r.view(); v.SourceSide.LastSequence != 5 || v.SourceSide.Quarantined {
+			t.Errorf("%+v", v.SourceSide)
+		}
 	})
 	t.Run("unknown creation command", func(t *testing.T) {
 		t.Parallel()
