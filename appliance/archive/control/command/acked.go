@@ -37,9 +37,6 @@ func (q *Queue) Acked(ctx context.Context, link archive.Link, ack *pb.CommandAck
 		if err != nil {
 			return err
 		}
-		if err := q.left.stamp(tx, q.left.appendOf(nil, sendKey{link.Generation, row.No})); err != nil {
-			return err
-		}
 		state, err = q.take(tx, link, row, ack)
 		return err
 	})
@@ -57,28 +54,15 @@ func (q *Queue) Acked(ctx context.Context, link archive.Link, ack *pb.CommandAck
 // take records the answer and returns the new state, "" when nothing changed.
 func (q *Queue) take(tx *store.Tx, link archive.Link, row Row, ack *pb.CommandAck) (State, error) {
 	state, why := judge(row, ack)
-	switch {
-	case row.State == Closed:
-		if row.Ack != nil {
-			return "", nil
-		}
-		row.Ack, row.AckedAt = proto.CloneOf(ack), tx.Now()
-		if err := UpdateRow(tx, &row); err != nil {
-			return "", err
-		}
-		return "", ackDeliveries(tx, &row, "the command was closed")
-	case row.State == state || row.State == Conflict:
+	closed := row.State == Closed
+	if closed && row.Ack != nil || row.State == state || row.State == Conflict {
 		return "", nil // a repetition, or a conflict that a person has to look at anyway
 	}
-	row.Before, row.State = row.State, state
-	row.Ack, row.AckedAt = proto.CloneOf(ack), tx.Now()
-	if state == Accepted && leases(row.Kind) {
-		row.Lease = pb.LeaseState_LEASE_STATE_OPEN
+	row.Ack = proto.CloneOf(ack)
+	if closed {
+		return "", answered(tx, &row, Closed, "the command was closed")
 	}
-	if err := UpdateRow(tx, &row); err != nil {
-		return "", err
-	}
-	if err := ackDeliveries(tx, &row, ""); err != nil {
+	if err := answered(tx, &row, state, ""); err != nil {
 		return "", err
 	}
 	if state == Conflict {
@@ -87,11 +71,20 @@ func (q *Queue) take(tx *store.Tx, link archive.Link, row Row, ack *pb.CommandAc
 			return "", err
 		}
 	}
-	if err := q.handlers[row.Kind].CommandAcked(tx, link, row, row.Ack); err != nil {
-		return "", err
-	}
 	q.wakeAfter(tx, row.Daemon.No) // what was held behind this answer may be sendable
-	return state, nil
+	return state, q.handlers[row.Kind].CommandAcked(tx, link, row, row.Ack)
+}
+
+// answered stores that the daemon's decision has become known. The note is for the ledger.
+func answered(tx *store.Tx, row *Row, state State, note string) error {
+	row.Before, row.State, row.AckedAt = row.State, state, tx.Now()
+	if state == Accepted && leases(row.Kind) {
+		row.Lease = pb.LeaseState_LEASE_STATE_OPEN
+	}
+	if err := UpdateRow(tx, row); err != nil {
+		return err
+	}
+	return ackDeliveries(tx, row, note)
 }
 
 // judge is what an answer means for the row, and for a conflict why it is one.

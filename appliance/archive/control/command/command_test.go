@@ -309,7 +309,7 @@ func TestOrderOfSends(t *testing.T) {
 	}
 	var list, standing []command.Row
 	r.update(func(tx *store.Tx) (err error) {
-		if list, err = r.queue.OfJob(tx, job); err == nil {
+		if list, err = command.OfJob(tx, job); err == nil {
 			standing, err = command.Standing(tx, job)
 		}
 		return err

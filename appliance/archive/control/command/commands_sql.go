@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"google.golang.org/protobuf/proto"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -30,29 +29,10 @@ var (
 )
 
 func scanCommand(row *store.Row) (r Row, err error) {
-	var ack []byte
 	err = row.Scan(&r.No, &r.ID, &r.Daemon.No, &r.Daemon.ID, &r.JobNo, &r.Kind, &r.Step, &r.StepAttempt, &r.Payload, &r.Size, &r.SHA256,
-		&r.ExpectedRevision, &r.ExpectedSequence, &r.Attempts, &r.Allowance, &r.State, &ack, &r.Lease, &r.IssuedAt,
+		&r.ExpectedRevision, &r.ExpectedSequence, &r.Attempts, &r.Allowance, &r.State, archive.Column(&r.Ack), &r.Lease, &r.IssuedAt,
 		&r.FirstSentAt, &r.LastSentAt, &r.AckedAt, &r.ClosedAt)
-	if err == nil {
-		r.Ack, err = readAck(ack)
-	}
 	return r, err
-}
-
-func readAck(stored []byte) (*pb.CommandAck, error) {
-	if stored == nil {
-		return nil, nil
-	}
-	ack := &pb.CommandAck{}
-	if err := proto.Unmarshal(stored, ack); err != nil { // not archive.ReadStored, whose Corrupt stops the appliance
-		return nil, fault.Wrap(fault.Internal, err, "the database holds a message that cannot be read")
-	}
-	return ack, nil
-}
-
-func queryCommands(tx store.Reader, query string, args ...any) ([]Row, error) {
-	return store.All(tx, scanCommand, query, args...)
 }
 
 // ByNo finds a command by its number; NotFound when there is none.
@@ -80,7 +60,7 @@ func commandOwners(tx store.Reader, commandNo int64) (daemon string, job uuid.UU
 
 // OfJob returns every command of the job, oldest first.
 func OfJob(tx store.Reader, jobNo int64) ([]Row, error) {
-	return queryCommands(tx, commandSelect+`WHERE c.job_no = ? ORDER BY c.command_no`, jobNo)
+	return store.All(tx, scanCommand, commandSelect+`WHERE c.job_no = ? ORDER BY c.command_no`, jobNo)
 }
 
 // Standing is OfJob with no more than a job's decisions are made from, for each of its messages reads them all. The rows lack
@@ -88,12 +68,9 @@ func OfJob(tx store.Reader, jobNo int64) ([]Row, error) {
 // ReconcileJob (19) and CloseJob (25) have their payloads: that of an AssignJob is as large as the definition.
 func Standing(tx store.Reader, jobNo int64) ([]Row, error) {
 	return store.All(tx, func(row *store.Row) (r Row, err error) {
-		var ack []byte
 		err = row.Scan(&r.No, &r.ID, &r.Daemon.No, &r.Kind, &r.Step, &r.StepAttempt, &r.Payload, &r.SHA256, &r.ExpectedRevision,
-			&r.ExpectedSequence, &r.Attempts, &r.State, &ack, &r.Lease, &r.IssuedAt, &r.AckedAt)
-		if r.JobNo = jobNo; err == nil {
-			r.Ack, err = readAck(ack)
-		}
+			&r.ExpectedSequence, &r.Attempts, &r.State, archive.Column(&r.Ack), &r.Lease, &r.IssuedAt, &r.AckedAt)
+		r.JobNo = jobNo
 		return r, err
 	}, `SELECT command_no, id, daemon_no, kind, step, step_attempt, iif(kind IN (19, 25), payload, NULL) AS payload, payload_sha256,
 			expected_revision, expected_sequence, attempts, state, ack, lease, issued_at, acked_at
@@ -103,7 +80,7 @@ func Standing(tx store.Reader, jobNo int64) ([]Row, error) {
 // commandsToSend returns the commands of the daemon in state pending or sent, in the order of sends, without their
 // payloads: many may wait for something else, and each may be large.
 func commandsToSend(tx store.Reader, daemonNo int64) ([]Row, error) {
-	rows, err := queryCommands(tx, sqlToSend, daemonNo)
+	rows, err := store.All(tx, scanCommand, sqlToSend, daemonNo)
 	slices.SortStableFunc(rows, func(a, b Row) int { return cmp.Compare(a.rank(), b.rank()) })
 	return rows, err
 }
@@ -120,25 +97,15 @@ func insertCommand(tx *store.Tx, r *Row) error {
 		VALUES (?,?,?,?,?,?,?,?,?,?,?,?,?,?,?)`, r.ID, r.Daemon.No, store.OrNull(r.JobNo), int64(r.Kind), int64(r.Step),
 		int64(r.StepAttempt), r.Payload, r.SHA256, int64(r.ExpectedRevision), int64(r.ExpectedSequence), int64(r.Attempts),
 		int64(r.Allowance), string(r.State), int64(r.Lease), r.IssuedAt)
-	if err != nil {
-		return err
-	}
 	r.No = res.LastInsertID()
-	return nil
+	return err
 }
 
 // UpdateRow writes attempts, allowance, state, ack, lease and times.
 func UpdateRow(tx *store.Tx, r *Row) error {
-	var ack []byte
-	if r.Ack != nil {
-		var err error
-		if ack, err = archive.Stored(r.Ack); err != nil {
-			return err
-		}
-	}
 	res, err := tx.Exec(`UPDATE daemon_commands SET attempts = ?, allowance = ?, state = ?, ack = ?, lease = ?, first_sent_at = ?,
 			last_sent_at = ?, acked_at = ?, closed_at = ?
-		WHERE command_no = ?`, int64(r.Attempts), int64(r.Allowance), string(r.State), ack, int64(r.Lease), r.FirstSentAt,
+		WHERE command_no = ?`, int64(r.Attempts), int64(r.Allowance), string(r.State), archive.Column(&r.Ack), int64(r.Lease), r.FirstSentAt,
 		r.LastSentAt, r.AckedAt, r.ClosedAt, r.No)
 	if err == nil && res.RowsAffected() == 0 {
 		return fault.New(fault.NotFound, "there is no command number %d", r.No)
@@ -168,27 +135,27 @@ func SelectDeliveries(tx store.Reader, commandNo int64) ([]Delivery, error) {
 		FROM daemon_deliveries WHERE command_no = ? ORDER BY attempt`, commandNo)
 }
 
-// insertDelivery adds an attempt in flight and ends those in flight before it as superseded.
-func insertDelivery(tx *store.Tx, d *Delivery) error {
-	if d.Attempt > 1 {
-		if err := outdateDeliveries(tx, d.CommandNo, "not answered, sent again"); err != nil {
+// insertDelivery adds the command's latest attempt as in flight and ends those in flight before it as superseded.
+func insertDelivery(tx *store.Tx, r *Row, generation int64) (deliveryNo int64, err error) {
+	if r.Attempts > 1 {
+		if err := outdateDeliveries(tx, r.No, "not answered, sent again"); err != nil {
+			return 0, err
+		}
+	}
+	res, err := tx.Exec(`INSERT INTO daemon_deliveries (command_no, attempt, generation, claimed_at, outcome) VALUES (?,?,?,?,'in_flight')`,
+		r.No, int64(r.Attempts), generation, tx.Now())
+	return res.LastInsertID(), err
+}
+
+// markDeliveriesSent notes that the bytes of attempts have left, unless they failed. They leave right after their claim.
+func markDeliveriesSent(tx *store.Tx, deliveries []int64) error {
+	for _, no := range deliveries {
+		if _, err := tx.Exec(`UPDATE daemon_deliveries SET sent_at = claimed_at
+			WHERE delivery_no = ? AND sent_at IS NULL AND outcome <> 'send_failed'`, no); err != nil {
 			return err
 		}
 	}
-	res, err := tx.Exec(`INSERT INTO daemon_deliveries (command_no, attempt, generation, claimed_at, outcome) VALUES (?,?,?,?,?)`,
-		d.CommandNo, int64(d.Attempt), d.Generation, d.ClaimedAt, string(d.Outcome))
-	if err != nil {
-		return err
-	}
-	d.No = res.LastInsertID()
 	return nil
-}
-
-// markDeliverySent stamps an attempt once, unless it failed.
-func markDeliverySent(tx *store.Tx, deliveryNo int64, at time.Time) error {
-	_, err := tx.Exec(`UPDATE daemon_deliveries SET sent_at = ?
-		WHERE delivery_no = ? AND sent_at IS NULL AND outcome <> 'send_failed'`, at, deliveryNo)
-	return err
 }
 
 // markDeliveryFailed ends an attempt that is still in flight and not stamped.
@@ -200,7 +167,8 @@ func markDeliveryFailed(tx *store.Tx, deliveryNo int64, reason string) error {
 
 // ackDeliveries ends the attempts in flight of a command: the latest as acked, the others as superseded.
 func ackDeliveries(tx *store.Tx, r *Row, reason string) error {
-	_, err := tx.Exec(`UPDATE daemon_deliveries SET outcome = 'acked', acked_at = ?, reason = ?
+	_, err := tx.Exec(`UPDATE daemon_deliveries SET outcome = 'acked', acked_at = ?, reason = ?,
+			sent_at = iif(outcome = 'in_flight', claimed_at, sent_at)
 		WHERE command_no = ? AND attempt = ? AND outcome <> 'acked'`, tx.Now(), reason, r.No, int64(r.Attempts))
 	if err != nil || r.Attempts <= 1 {
 		return err

@@ -31,7 +31,7 @@ func TestOneClaimForACommand(t *testing.T) {
 	}
 }
 
-// Without an answer, the time at which a command left reaches the ledger by the timer, or when the connection ends.
+// Without an answer, the time at which a command left reaches the ledger with the next attempt, or when the connection ends.
 func TestUnansweredCommandsAreStamped(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
@@ -40,11 +40,12 @@ func TestUnansweredCommandsAreStamped(t *testing.T) {
 	s, woken := r.connect(link)
 	first := r.enqueue(link, query())
 	r.expect(s, first)
-	r.clock.Advance(time.Second)
+	r.clock.BlockUntil(1)
+	r.clock.Advance(15 * time.Second)
 	<-woken
-	r.expect(s)
-	if d := r.ledger(first.No); d[0].Outcome != command.InFlight || !d[0].SentAt.Equal(begin) {
-		t.Errorf("after a second: %+v", d)
+	r.expect(s, first)
+	if d := r.ledger(first.No); !d[0].SentAt.Equal(begin) {
+		t.Errorf("after the next attempt: %+v", d)
 	}
 	second := r.enqueue(link, query())
 	r.expect(s, second)

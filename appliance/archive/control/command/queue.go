@@ -83,8 +83,6 @@ type Queue struct {
 	observer Observer
 	handlers map[Kind]Handler
 
-	left departures
-
 	poke  chan struct{}
 	mu    sync.Mutex
 	open  map[*Sending]time.Duration // when, by Clock.Elapsed, each is to look again; zero: only when woken
@@ -156,40 +154,33 @@ func (q *Queue) queuedAfter(tx *store.Tx, daemonNo int64) {
 	q.wakeAfter(tx, daemonNo)
 }
 
-// OfJob returns every command of the job, oldest first.
-func (q *Queue) OfJob(tx store.Reader, jobNo int64) ([]Row, error) {
-	return OfJob(tx, jobNo)
-}
-
 // Withdraw takes an unanswered command back: it is never sent again. One that was answered is left as it is.
 func (q *Queue) Withdraw(tx *store.Tx, commandNo int64) error {
-	return q.change(tx, commandNo, func(r *Row) bool {
-		if !r.State.Unanswered() {
-			return false
-		}
-		r.State = Withdrawn
-		return true
-	})
+	return q.takeBack(tx, commandNo, Withdrawn)
 }
 
 // Supersede ends an unanswered command that a newer decision replaces.
 func (q *Queue) Supersede(tx *store.Tx, commandNo int64) error {
-	return q.change(tx, commandNo, func(r *Row) bool {
-		if !r.State.Unanswered() {
-			return false
-		}
-		r.State = Superseded
-		return true
-	})
+	return q.takeBack(tx, commandNo, Superseded)
+}
+
+func (q *Queue) takeBack(tx *store.Tx, commandNo int64, state State) error {
+	row, err := ByNo(tx, commandNo)
+	if err != nil || !row.State.Unanswered() {
+		return err
+	}
+	row.State = state
+	return q.update(tx, &row)
 }
 
 // Retire ends the lease of a command, after its retirement was acknowledged, and closes it.
 func (q *Queue) Retire(tx *store.Tx, commandNo int64) error {
-	return q.change(tx, commandNo, func(r *Row) bool {
-		r.Lease = pb.LeaseState_LEASE_STATE_RETIRED
-		r.State, r.ClosedAt = Closed, tx.Now()
-		return true
-	})
+	row, err := ByNo(tx, commandNo)
+	if err != nil {
+		return err
+	}
+	row.Lease, row.State, row.ClosedAt = pb.LeaseState_LEASE_STATE_RETIRED, Closed, tx.Now()
+	return q.update(tx, &row)
 }
 
 // Close ends a command whose work is done or that can no longer matter. An open lease is settled.
@@ -204,58 +195,35 @@ func (q *Queue) Close(tx *store.Tx, commandNo int64) error {
 // Grant allows an unanswered command that many more sends; a parked one is sent again. Conflict when it was answered or
 // taken back.
 func (q *Queue) Grant(tx *store.Tx, commandNo int64, attempts uint32) error {
-	var answered error
-	err := q.change(tx, commandNo, func(r *Row) bool {
-		if !r.State.Unanswered() {
-			answered = fault.New(fault.Conflict, "command %s is %s: there is nothing to send", r.ID, r.State)
-			return false
-		}
-		r.Allowance = uint32(min(uint64(r.Attempts)+uint64(attempts), math.MaxInt32))
-		if r.State == Parked {
-			r.State = Sent
-		}
-		q.queuedAfter(tx, r.Daemon.No)
-		return true
-	})
-	if err == nil {
-		err = answered
+	row, err := ByNo(tx, commandNo)
+	if err != nil {
+		return err
 	}
-	return err
+	if !row.State.Unanswered() {
+		return fault.New(fault.Conflict, "command %s is %s: there is nothing to send", row.ID, row.State)
+	}
+	row.Allowance = uint32(min(uint64(row.Attempts)+uint64(attempts), math.MaxInt32))
+	if row.State == Parked {
+		row.State = Sent
+	}
+	q.queuedAfter(tx, row.Daemon.No)
+	return UpdateRow(tx, &row)
 }
 
 // MarkAccepted records an acknowledgement that was found in a cursor of the daemon: the command is listed there as open or
 // settled (archive 4.3). Answered and closed commands are left as they are.
 func (q *Queue) MarkAccepted(tx *store.Tx, commandNo int64) error {
-	var found *Row
-	err := q.change(tx, commandNo, func(r *Row) bool {
-		if r.State.Answered() || r.State == Closed {
-			return false
-		}
-		r.State, r.AckedAt, found = Accepted, tx.Now(), r
-		if leases(r.Kind) {
-			r.Lease = pb.LeaseState_LEASE_STATE_OPEN
-		}
-		return true
-	})
-	if err != nil || found == nil {
-		return err
-	}
-	return ackDeliveries(tx, found, "found in the daemon's cursor")
-}
-
-func (q *Queue) change(tx *store.Tx, commandNo int64, fn func(*Row) bool) error {
 	row, err := ByNo(tx, commandNo)
-	if err != nil {
-		return err
-	}
-	if !fn(&row) {
-		return nil
-	}
-	if err := UpdateRow(tx, &row); err != nil {
+	if err != nil || row.State.Answered() || row.State == Closed {
 		return err
 	}
 	q.wakeAfter(tx, row.Daemon.No)
-	return nil
+	return answered(tx, &row, Accepted, "found in the daemon's cursor")
+}
+
+func (q *Queue) update(tx *store.Tx, row *Row) error {
+	q.wakeAfter(tx, row.Daemon.No)
+	return UpdateRow(tx, row)
 }
 
 // Prune deletes the closed commands of no job that ended before the time, in transactions of slice commands, and returns

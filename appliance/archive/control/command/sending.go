@@ -34,7 +34,8 @@ type Sending struct {
 	queued atomic.Bool // a command was stored, or given new attempts, since the last claim began
 
 	sent    map[int64]time.Duration // command number: when it was last claimed on this connection, by Clock.Elapsed
-	out     []departure             // of the last claim: written when Next is called again
+	out     []int64                 // the deliveries of the last claim: written when Next is called again
+	left    []int64                 // those that were written, until the next transaction tells the ledger
 	settled bool                    // the last claim left no command but those that wait for their answers
 	due     time.Duration           // when the first of those is to be sent again
 }
@@ -61,29 +62,23 @@ func (s *Sending) Next(ctx context.Context, maxBytes int) ([]Claimed, error) {
 	var (
 		claimed []Claimed
 		parked  []Kind
-		again   []bool
 		open    map[int64]time.Duration
 		due     time.Duration
 		held    bool
 	)
 	now, retry := s.q.clock.Elapsed(), s.q.owners.Liveness().CommandRetry
-	for _, d := range s.out {
-		d.at, d.stampBy = s.q.clock.Now(), now+stampAfter
-		s.q.left.add(d)
-	}
-	s.out = nil
-	left := s.unstamped()
-	if s.idle(now, left) {
+	s.left, s.out = append(s.left, s.out...), nil
+	if s.idle(now) {
 		return nil, nil
 	}
 	s.settled = false
 	err := s.q.store.Update(ctx, "archive.command_claim", func(tx *store.Tx) error {
-		claimed, parked, again, open, due, held = nil, nil, nil, map[int64]time.Duration{}, 0, false
+		claimed, parked, open, due, held = nil, nil, map[int64]time.Duration{}, 0, false
 		owner, err := s.q.owners.Owner(tx, s.link)
 		if err != nil {
 			return err
 		}
-		if err := s.q.left.stamp(tx, left); err != nil {
+		if err := markDeliveriesSent(tx, s.left); err != nil {
 			return err
 		}
 		rows, err := commandsToSend(tx, s.link.Daemon.No)
@@ -115,7 +110,7 @@ func (s *Sending) Next(ctx context.Context, maxBytes int) ([]Claimed, error) {
 				continue
 			}
 			if row.Attempts >= row.Allowance {
-				if err := s.q.park(tx, row.No); err != nil {
+				if err := s.q.park(tx, row); err != nil {
 					return err
 				}
 				parked = append(parked, row.Kind)
@@ -130,7 +125,6 @@ func (s *Sending) Next(ctx context.Context, maxBytes int) ([]Claimed, error) {
 			if err != nil {
 				return err
 			}
-			again = append(again, row.Attempts > 1)
 			claimed = append(claimed, c)
 			open[row.No], due = now, earlier(due, now+retry)
 		}
@@ -139,10 +133,10 @@ func (s *Sending) Next(ctx context.Context, maxBytes int) ([]Claimed, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.sent, s.settled, s.due = open, !held, due
-	for i, c := range claimed {
-		s.out = append(s.out, departure{key: sendKey{s.link.Generation, c.CommandNo}, deliveryNo: c.DeliveryNo})
-		s.q.observer.Claimed(c.Kind, again[i])
+	s.sent, s.left, s.settled, s.due = open, nil, !held, due
+	for _, c := range claimed {
+		s.out = append(s.out, c.DeliveryNo)
+		s.q.observer.Claimed(c.Kind, c.Command.Attempt > 1)
 	}
 	for _, k := range parked {
 		s.q.observer.Parked(k)
@@ -153,25 +147,13 @@ func (s *Sending) Next(ctx context.Context, maxBytes int) ([]Claimed, error) {
 	return claimed, nil
 }
 
-// unstamped returns what has left on this connection and is not in the ledger yet.
-func (s *Sending) unstamped() (left []departure) {
-	for no := range s.sent {
-		left = s.q.left.appendOf(left, sendKey{s.link.Generation, no})
-	}
-	return left
-}
-
 // idle reports whether a claim would find nothing to do, as at most of the hints, and then has the connection woken when time
 // changes that. A command that comes meanwhile brings a hint of its own, after its commit.
-func (s *Sending) idle(now time.Duration, left []departure) bool {
-	due := s.due
-	for _, d := range left {
-		due = earlier(due, d.stampBy)
-	}
-	if s.queued.Swap(false) || !s.settled || due != 0 && now >= due {
+func (s *Sending) idle(now time.Duration) bool {
+	if s.queued.Swap(false) || !s.settled || s.due != 0 && now >= s.due {
 		return false
 	}
-	s.q.plan(s, due)
+	s.q.plan(s, s.due)
 	return true
 }
 
@@ -201,23 +183,19 @@ func claim(tx *store.Tx, row *Row, generation int64) (Claimed, error) {
 	if err := UpdateRow(tx, row); err != nil {
 		return Claimed{}, err
 	}
-	d := Delivery{CommandNo: row.No, Attempt: row.Attempts, Generation: generation, ClaimedAt: tx.Now(), Outcome: InFlight}
-	if err := insertDelivery(tx, &d); err != nil {
-		return Claimed{}, err
-	}
-	return Claimed{CommandNo: row.No, DeliveryNo: d.No, Kind: row.Kind, Command: c}, nil
+	deliveryNo, err := insertDelivery(tx, row, generation)
+	return Claimed{CommandNo: row.No, DeliveryNo: deliveryNo, Kind: row.Kind, Command: c}, err
 }
 
-func (q *Queue) park(tx *store.Tx, commandNo int64) error {
-	row, err := ByNo(tx, commandNo)
-	if err != nil {
+func (q *Queue) park(tx *store.Tx, row *Row) (err error) {
+	if row.Payload, err = selectPayload(tx, row.No); err != nil {
 		return err
 	}
 	row.State = Parked
-	if err := UpdateRow(tx, &row); err != nil {
+	if err := UpdateRow(tx, row); err != nil {
 		return err
 	}
-	return q.handlers[row.Kind].CommandExhausted(tx, row)
+	return q.handlers[row.Kind].CommandExhausted(tx, *row)
 }
 
 // Unsendable parks a claimed command that cannot be put on the wire at all, and tells its handler. The reason is for
@@ -231,7 +209,7 @@ func (s *Sending) Unsendable(ctx context.Context, c Claimed, reason string) erro
 		if err := markDeliveryFailed(tx, c.DeliveryNo, reason); err != nil || row.State != Sent {
 			return err
 		}
-		return s.q.park(tx, row.No)
+		return s.q.park(tx, &row)
 	})
 }
 
@@ -242,18 +220,16 @@ func (s *Sending) Close(ctx context.Context, reason string) error {
 	delete(s.q.open, s)
 	s.q.mu.Unlock()
 	s.watch.Stop()
-	left := s.unstamped()
-	if len(s.out)+len(left) == 0 {
+	if len(s.out)+len(s.left) == 0 {
 		return nil
 	}
-	defer s.q.left.drop(left) // also when they cannot be stored: nobody would try again
 	return s.q.store.Update(ctx, "archive.command_unsent", func(tx *store.Tx) error {
-		for _, d := range s.out {
-			if err := markDeliveryFailed(tx, d.deliveryNo, reason); err != nil {
+		for _, no := range s.out {
+			if err := markDeliveryFailed(tx, no, reason); err != nil {
 				return err
 			}
 		}
-		return s.q.left.stamp(tx, left)
+		return markDeliveriesSent(tx, s.left)
 	})
 }
 

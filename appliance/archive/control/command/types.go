@@ -127,7 +127,7 @@ type Delivery struct {
 	Attempt    uint32
 	Generation int64
 	ClaimedAt  time.Time
-	SentAt     time.Time // zero: nobody knows whether the bytes left
+	SentAt     time.Time // ClaimedAt, once the bytes are known to have left; else zero
 	AckedAt    time.Time
 	Outcome    Outcome
 	Reason     string

@@ -107,7 +107,7 @@ func (e *Engine) detail(tx store.Reader, row Job) (d Detail, err error) {
 	if d.Steps, err = jt.steps(); err != nil {
 		return d, err
 	}
-	cmds, err := e.o.Commands.OfJob(tx, row.No)
+	cmds, err := command.OfJob(tx, row.No)
 	if err != nil {
 		return d, err
 	}
