@@ -4,37 +4,27 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"google.golang.org/protobuf/proto"
 
 	"signalbox/appliance/archive"
-	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/jobsql"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 
-const daemonColumns = `daemon_no, id, name, role, software, major, minor, negotiated_minor, limits, generation, generation_used,
+const daemonFields = `id, name, role, software, major, minor, negotiated_minor, limits, generation, generation_used,
 	instance_id, state_epoch, epoch_since, first_epoch, previous_epoch, paused, online, registered_at, last_seen_at, offline_at,
 	clock_skew_ms, remote, created_at, forgotten_at`
 
 func scanDaemon(row *store.Row) (d Daemon, err error) {
 	var (
-		limits   []byte
 		previous uuid.NullUUID
 		skew     int64
 	)
-	err = row.Scan(&d.No, &d.ID, &d.Name, &d.Role, &d.Software, &d.Major, &d.Minor, &d.Negotiated, &limits, &d.Generation,
+	err = row.Scan(&d.No, &d.ID, &d.Name, &d.Role, &d.Software, &d.Major, &d.Minor, &d.Negotiated, archive.Column(&d.Limits), &d.Generation,
 		&d.GenerationUsed, &d.Instance, &d.Epoch, &d.EpochSince, &d.FirstEpoch, &previous, &d.Paused, &d.Online, &d.RegisteredAt,
 		&d.LastSeenAt, &d.OfflineAt, &skew, &d.Remote, &d.CreatedAt, &d.ForgottenAt)
-	if err != nil {
-		return d, err
-	}
 	d.PreviousEpoch, d.ClockSkew = previous.UUID, time.Duration(skew)*time.Millisecond
-	d.Limits = &pb.Limits{}
-	if err := proto.Unmarshal(limits, d.Limits); err != nil { // not archive.ReadStored, whose Corrupt stops the appliance
-		return d, fault.Wrap(fault.Internal, err, "the database holds a message that cannot be read")
-	}
-	return d, nil
+	return d, err
 }
 
 // SelectDaemon finds a daemon by its number, even a forgotten one; NotFound when there is none.
@@ -48,7 +38,7 @@ func DaemonByID(tx store.Reader, id uuid.UUID) (Daemon, error) {
 }
 
 func oneDaemon(tx store.Reader, condition string, arg any) (Daemon, error) {
-	d, err := scanDaemon(tx.QueryRow(`SELECT `+daemonColumns+` FROM daemons WHERE `+condition, arg))
+	d, err := scanDaemon(tx.QueryRow(`SELECT daemon_no, `+daemonFields+` FROM daemons WHERE `+condition, arg))
 	if err != nil {
 		return d, err
 	}
@@ -58,31 +48,10 @@ func oneDaemon(tx store.Reader, condition string, arg any) (Daemon, error) {
 
 // selectDaemons returns all that are not forgotten, by name.
 func selectDaemons(tx store.Reader) ([]Daemon, error) {
-	var list []Daemon
-	at := map[int64]int{}
-	err := store.Each(tx, func(row *store.Row) error {
-		d, err := scanDaemon(row)
-		if err != nil {
-			return err
-		}
-		at[d.No] = len(list)
-		list = append(list, d)
-		return nil
-	}, `SELECT `+daemonColumns+` FROM daemons WHERE forgotten_at IS NULL ORDER BY name, daemon_no`)
-	if err != nil {
-		return nil, err
+	list, err := store.All(tx, scanDaemon, `SELECT daemon_no, `+daemonFields+` FROM daemons WHERE forgotten_at IS NULL ORDER BY name, daemon_no`)
+	for i := 0; err == nil && i < len(list); i++ {
+		list[i].Capabilities, err = DaemonCapabilities(tx, list[i].No)
 	}
-	err = store.Each(tx, func(row *store.Row) error {
-		var no int64
-		var name string
-		if err := row.Scan(&no, &name); err != nil {
-			return err
-		}
-		if i, ok := at[no]; ok {
-			list[i].Capabilities = append(list[i].Capabilities, name)
-		}
-		return nil
-	}, `SELECT daemon_no, name FROM daemon_capabilities ORDER BY daemon_no, name`)
 	return list, err
 }
 
@@ -100,48 +69,20 @@ func markGenerationUsed(tx *store.Tx, daemonNo, generation int64) error {
 	return err
 }
 
-// daemonValues are the values of a registration, in the order of the statements below.
-func daemonValues(d *Daemon) ([]any, error) {
-	limits, err := archive.Stored(d.Limits)
-	if err != nil {
-		return nil, err
-	}
-	return []any{d.Name, int64(d.Role), d.Software, int64(d.Major), int64(d.Minor), int64(d.Negotiated), limits, d.Generation,
-		d.GenerationUsed, d.Instance, d.Epoch, d.EpochSince, d.FirstEpoch,
-		store.IDOrNull(d.PreviousEpoch), d.Paused, d.Online, d.RegisteredAt, d.LastSeenAt,
-		d.OfflineAt, d.ClockSkew.Milliseconds(), d.Remote, d.ForgottenAt}, nil
-}
-
-// insertDaemon adds a daemon and its capabilities and sets its number.
-func insertDaemon(tx *store.Tx, d *Daemon) error {
-	values, err := daemonValues(d)
+// putDaemon writes every field of a registration, the capabilities included. A new daemon gets its number.
+func putDaemon(tx *store.Tx, d *Daemon) error {
+	// Numbered, because the update takes the same values.
+	const values = `?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17, ?18, ?19, ?20, ?21, ?22, ?23, ?24`
+	res, err := tx.Exec(`INSERT INTO daemons (`+daemonFields+`, daemon_no) VALUES (`+values+`, ?25)
+		ON CONFLICT DO UPDATE SET (`+daemonFields+`) = (`+values+`)`,
+		d.ID, d.Name, int64(d.Role), d.Software, int64(d.Major), int64(d.Minor), int64(d.Negotiated), archive.Column(&d.Limits), d.Generation,
+		d.GenerationUsed, d.Instance, d.Epoch, d.EpochSince, d.FirstEpoch, store.IDOrNull(d.PreviousEpoch), d.Paused, d.Online,
+		d.RegisteredAt, d.LastSeenAt, d.OfflineAt, d.ClockSkew.Milliseconds(), d.Remote, d.CreatedAt, d.ForgottenAt, store.OrNull(d.No))
 	if err != nil {
 		return err
 	}
-	res, err := tx.Exec(`INSERT INTO daemons (name, role, software, major, minor, negotiated_minor, limits, generation,
-			generation_used, instance_id, state_epoch, epoch_since, first_epoch, previous_epoch, paused, online, registered_at,
-			last_seen_at, offline_at, clock_skew_ms, remote, forgotten_at, id, created_at)
-		VALUES (?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?)`, append(values, d.ID, d.CreatedAt)...)
-	if err != nil {
-		return err
-	}
-	d.No = res.LastInsertID()
-	return setCapabilities(tx, d)
-}
-
-// updateDaemon writes every field of a registration, the capabilities included.
-func updateDaemon(tx *store.Tx, d *Daemon) error {
-	values, err := daemonValues(d)
-	if err != nil {
-		return err
-	}
-	_, err = tx.Exec(`UPDATE daemons SET name = ?, role = ?, software = ?, major = ?, minor = ?, negotiated_minor = ?, limits = ?,
-			generation = ?, generation_used = ?, instance_id = ?, state_epoch = ?, epoch_since = ?, first_epoch = ?,
-			previous_epoch = ?, paused = ?, online = ?, registered_at = ?, last_seen_at = ?, offline_at = ?, clock_skew_ms = ?,
-			remote = ?, forgotten_at = ?
-		WHERE daemon_no = ?`, append(values, d.No)...)
-	if err != nil {
-		return err
+	if d.No == 0 {
+		d.No = res.LastInsertID()
 	}
 	return setCapabilities(tx, d)
 }

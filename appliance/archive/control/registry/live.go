@@ -46,7 +46,6 @@ func (r *Registry) Heartbeat(ctx context.Context, link archive.Link, hb *pb.Hear
 	if hb.SentAt != nil {
 		m.seen.ClockSkew = skew(hb.SentAt.AsTime(), now)
 	}
-	m.dirty = true
 	clockFixed := !m.clockOK && hb.SentAt != nil && m.seen.ClockSkew.Abs() < SkewShown
 	arm, stored := r.flushAt.IsZero(), m.used && m.problem == hb.BackendProblem
 	if arm {
@@ -145,12 +144,11 @@ func (r *Registry) tick(ctx context.Context) (next time.Time) {
 	var lapsed []*member
 	resume := map[int64]pause{}
 	r.mu.Lock()
-	for no, m := range r.live {
-		if now.Before(m.due) || now.Before(r.retry[no]) {
-			continue
+	for _, m := range r.live {
+		if !now.Before(m.due) {
+			m.lapsed = true
+			lapsed = append(lapsed, m)
 		}
-		m.lapsed = true
-		lapsed = append(lapsed, m)
 	}
 	for no, p := range r.stable {
 		if !now.Before(p.until) {
@@ -179,12 +177,8 @@ func (r *Registry) nextTime() (next time.Time) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for no, m := range r.live {
-		at := m.due
-		if again := r.retry[no]; again.After(at) {
-			at = again
-		}
-		consider(at)
+	for _, m := range r.live {
+		consider(m.due)
 	}
 	for _, p := range r.stable {
 		consider(p.until)
@@ -205,7 +199,7 @@ func (r *Registry) markOffline(ctx context.Context, m *member, now time.Time) {
 	})
 	if err != nil {
 		r.mu.Lock()
-		r.retry[no] = now.Add(retryEvery)
+		m.due = now.Add(retryEvery)
 		r.mu.Unlock()
 		if ctx.Err() == nil {
 			r.opts.Observer.Failed("mark a daemon offline", err)
@@ -216,7 +210,6 @@ func (r *Registry) markOffline(ctx context.Context, m *member, now time.Time) {
 	if r.live[no] == m {
 		delete(r.live, no)
 	}
-	delete(r.retry, no)
 	sender := m.sender
 	r.mu.Unlock()
 	if sender != nil {
@@ -271,17 +264,16 @@ func (r *Registry) resume(ctx context.Context, no int64, p pause, now time.Time)
 	}
 }
 
-// flush stores the signs of life that are not stored yet.
+// flush stores the last signs of life, if one has come since it last did.
 func (r *Registry) flush(ctx context.Context) {
 	r.mu.Lock()
-	r.flushAt = time.Time{}
 	var list []Seen
 	for _, m := range r.live {
-		if m.dirty {
-			m.dirty = false
+		if m.beat > 0 && !r.flushAt.IsZero() {
 			list = append(list, m.seen)
 		}
 	}
+	r.flushAt = time.Time{}
 	r.mu.Unlock()
 	if len(list) == 0 {
 		return
@@ -291,11 +283,6 @@ func (r *Registry) flush(ctx context.Context) {
 		return
 	}
 	r.mu.Lock()
-	for _, s := range list {
-		if m := r.live[s.DaemonNo]; m != nil && m.link.Generation == s.Generation {
-			m.dirty = true
-		}
-	}
 	if r.flushAt.IsZero() {
 		r.flushAt = r.clock.Now().Add(SeenEvery)
 	}

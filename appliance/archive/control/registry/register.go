@@ -96,12 +96,8 @@ func (r *Registry) Register(ctx context.Context, q Request, token []byte) (*Regi
 	if err != nil {
 		return nil, r.refuse(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "%s", fault.Message(err))
 	}
-	var (
-		reg     *Registration
-		refusal *Refusal
-	)
+	var reg *Registration
 	err = r.store.Update(ctx, "archive.register", func(tx *store.Tx) error {
-		reg, refusal = nil, nil
 		d, found, err := r.admit(tx, q, in)
 		if err != nil {
 			return err
@@ -132,8 +128,7 @@ func (r *Registry) Register(ctx context.Context, q Request, token []byte) (*Regi
 	case fault.Is(err, fault.TooLarge):
 		return nil, r.refuse(pb.ErrorCode_ERROR_CODE_LIMIT_EXCEEDED, "%s", fault.Message(err))
 	}
-	refusal = r.unavailable(err)
-	return nil, refusal
+	return nil, r.unavailable(err)
 }
 
 // parsed is what of a request has to be read from text.
@@ -196,12 +191,7 @@ func (r *Registry) admit(tx *store.Tx, q Request, in parsed) (d Daemon, found Ro
 		return d, found, err
 	}
 	r.describe(&d, q, in, now)
-	if isNew {
-		err = insertDaemon(tx, &d)
-	} else {
-		err = updateDaemon(tx, &d)
-	}
-	if err != nil {
+	if err := putDaemon(tx, &d); err != nil {
 		return d, found, err
 	}
 	news := found
@@ -350,7 +340,6 @@ func (r *Registry) entered(d *Daemon, link archive.Link) (takeover bool) {
 		return false
 	}
 	r.live[d.No] = &member{link: link, due: now.Add(r.opts.Liveness.OfflineThreshold)}
-	delete(r.retry, d.No)
 	if d.Paused {
 		if p, ok := r.stable[d.No]; !ok || p.epoch != d.Epoch {
 			r.stable[d.No] = pause{d.Epoch, now.Add(r.opts.Liveness.StableReset)}

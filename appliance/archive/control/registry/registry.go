@@ -25,27 +25,24 @@ type Registry struct {
 	opts  Options
 	hooks Hooks
 	clock clock.Clock
-	known map[string]bool
 
 	poke chan struct{} // the earliest time has changed
 
 	mu      sync.Mutex
-	live    map[int64]*member   // daemons that own a generation
-	stable  map[int64]pause     // paused daemons
-	flushAt time.Time           // zero: nothing to store
-	retry   map[int64]time.Time // daemons whose offline mark failed
+	live    map[int64]*member // daemons that own a generation
+	stable  map[int64]pause   // paused daemons
+	flushAt time.Time         // zero: nothing to store
 }
 
 // member is the current generation of a daemon, with its socket while there is one.
 type member struct {
 	link   archive.Link
 	sender Sender    // nil: no socket
-	due    time.Time // offline then
+	due    time.Time // offline then; after a mark that failed, the next try
 	beat   uint64    // sequence of the last heartbeat
 	used   bool      // a heartbeat was written to the database
 	lapsed bool      // the mark is being made: heartbeats come too late
 	seen   Seen
-	dirty  bool // seen is not stored
 
 	problem string // of its torrent client, as stored
 	clockOK bool   // a heartbeat has shown the right time, and closed any alert about that
@@ -73,12 +70,8 @@ func New(store store.Lane, o Options) *Registry {
 		o.Capabilities = archive.Capabilities()
 	}
 	o.Limits = limitsOf(o.Limits)
-	r := &Registry{store: store, opts: o, clock: o.Clock, known: map[string]bool{}, poke: make(chan struct{}, 1),
-		live: map[int64]*member{}, stable: map[int64]pause{}, retry: map[int64]time.Time{}}
-	for _, c := range o.Capabilities {
-		r.known[c] = true
-	}
-	return r
+	return &Registry{store: store, opts: o, clock: o.Clock, poke: make(chan struct{}, 1),
+		live: map[int64]*member{}, stable: map[int64]pause{}}
 }
 
 // SetHooks tells who is told of registrations and losses. Call it before Start.
@@ -118,14 +111,7 @@ func (r *Registry) link(d *Daemon) archive.Link {
 
 // willing are the announced capabilities that control uses.
 func (r *Registry) willing(announced []string) []string {
-	out := make([]string, 0, len(announced))
-	for _, c := range announced {
-		if r.known[c] {
-			out = append(out, c)
-		}
-	}
-	slices.Sort(out)
-	return out
+	return slices.DeleteFunc(slices.Sorted(slices.Values(announced)), func(c string) bool { return !slices.Contains(r.opts.Capabilities, c) })
 }
 
 // Fence fails with Stale unless the link still owns its daemon's generation. Every write that a message causes calls it
