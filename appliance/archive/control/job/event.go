@@ -79,11 +79,11 @@ func (jt *jobTx) arrived(link archive.Link, m *pb.JobEvent) (decide.Verdict, err
 	p := jt.at(link.Daemon.No)
 	a := decide.Arrival{Role: p.Role, Message: m, ID: idOf(m.GetEventId()), Command: idOf(m.GetCommandId())}
 	var err error
-	if a.ByID, err = selectEvent(jt.tx, `event_id = ?`, a.ID); err != nil {
+	if a.ByID, err = eventByID(jt.tx, a.ID); err != nil {
 		return decide.Verdict{}, err
 	}
 	if m.GetSequence() <= uint64(jt.row.Sequence) {
-		if a.BySeq, err = selectEvent(jt.tx, `job_no = ? AND sequence = ?`, jt.row.No, int64(m.GetSequence())); err != nil {
+		if a.BySeq, err = eventAt(jt.tx, jt.row.No, m.GetSequence()); err != nil {
 			return decide.Verdict{}, err
 		}
 		if a.BySeq == nil && a.ByID == nil && isProgress(m.GetKind()) {

@@ -56,9 +56,14 @@ func scanEvent(row *store.Row) (e Stored, err error) {
 	return e, err
 }
 
-// selectEvent returns nil if there is none.
-func selectEvent(tx store.Reader, where string, args ...any) (*pb.JobEvent, error) {
-	e, err := scanEvent(tx.QueryRow(eventSelect+where, args...))
+// eventByID returns nil if there is none, and so does eventAt.
+func eventByID(tx store.Reader, id uuid.UUID) (*pb.JobEvent, error) {
+	e, err := scanEvent(tx.QueryRow(eventSelect+`event_id = ?`, id))
+	return e.Message, store.NoRowIsZero(err)
+}
+
+func eventAt(tx store.Reader, jobNo int64, sequence uint64) (*pb.JobEvent, error) {
+	e, err := scanEvent(tx.QueryRow(eventSelect+`job_no = ? AND sequence = ?`, jobNo, int64(sequence)))
 	return e.Message, store.NoRowIsZero(err)
 }
 
