@@ -21,7 +21,7 @@ func (d *Daemon) command(ctx context.Context, s *session, f *frame.Frame) error 
 	}
 	facts := Facts{Machine: d.machine, Refusal: f.Refusal, Partial: f.Partial, OpenQueries: s.openQueries()}
 	facts.Machine.MaxJobs = min(facts.Machine.MaxJobs, int(s.limits.GetMaxActiveCursors()))
-	facts.Route.Refusal = d.routeRefusal(ctx, c)
+	facts.Route.Refusal = d.routeRefusal(c)
 	payload, digest := frame.PayloadIdentity(c)
 	facts.Digest = digest
 	var out Outcome
@@ -181,13 +181,6 @@ func dropEvents(tx *store.Tx, o Outcome) error {
 		if err := dropEventsAbove(tx, o.Job.ID, *o.DropAbove); err != nil {
 			return err
 		}
-	}
-	for _, id := range o.DropEvents {
-		highest, err := dropUnacked(tx, id)
-		if err != nil {
-			return err
-		}
-		o.Job.TrimmedThrough = max(o.Job.TrimmedThrough, highest)
 	}
 	if o.DropOutbox {
 		highest, err := dropOutbox(tx, o.Job.ID)

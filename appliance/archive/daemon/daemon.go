@@ -71,7 +71,6 @@ type Options struct {
 type Workers struct {
 	TransfersPerRoot int // default 1
 	VerifiesPerRoot  int // default 1
-	Others           int // all other steps together, and PURGE as many again; default 4
 }
 
 // Daemon is the engine. Run it once.
@@ -133,9 +132,6 @@ func New(ctx context.Context, o Options) (*Daemon, error) {
 	}
 	o.Workers.TransfersPerRoot = max(o.Workers.TransfersPerRoot, 1)
 	o.Workers.VerifiesPerRoot = max(o.Workers.VerifiesPerRoot, 1)
-	if o.Workers.Others <= 0 {
-		o.Workers.Others = 4
-	}
 	d := &Daemon{o: o, hub: wake.New(), confirmed: map[uuid.UUID]*session{}, quiet: map[uuid.UUID]time.Duration{},
 		runners: map[uuid.UUID]*keeper{}, slots: map[string]chan struct{}{}, probers: map[routeKey]*keeper{}, passages: map[routeKey]*passage{},
 		hashing: map[string]*queuedReading{}, hasher: make(chan struct{}, 1), surveyor: make(chan struct{}, 1),

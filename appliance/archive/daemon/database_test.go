@@ -259,18 +259,6 @@ func TestOutbox(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []uint64{7, 0} {
-		update(t, db, func(tx *store.Tx) error {
-			highest, err := dropUnacked(tx, b)
-			if highest != want {
-				t.Errorf("the drop of a lease: highest %d, want %d", highest, want)
-			}
-			return err
-		})
-	}
-	if got := unacked(); !reflect.DeepEqual(got, []uint64{3}) {
-		t.Errorf("after the drop of a lease: %v", got)
-	}
 	update(t, db, func(tx *store.Tx) error {
 		return errors.Join(insertEvent(tx, event(j, b, 8, started)), dropEventsAbove(tx, j.ID, 3))
 	})

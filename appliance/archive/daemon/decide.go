@@ -81,8 +81,7 @@ type Outcome struct {
 	Job    *JobRow
 	// Leases are to be put.
 	Leases []Lease
-	// DropEvents names leases whose unconfirmed events are dropped, with Job; DropOutbox drops all of the job.
-	DropEvents []uuid.UUID
+	// DropOutbox drops the unconfirmed events of the job, with Job.
 	DropOutbox bool
 	// DropAbove, when set, drops the job's events above the sequence, with Job.
 	DropAbove *uint64

@@ -112,7 +112,7 @@ func (w *world) apply(o Outcome) {
 		return
 	}
 	w.job.Unacked = slices.DeleteFunc(w.job.Unacked, func(id uuid.UUID) bool {
-		return o.DropOutbox || o.AckAll || o.DropAbove != nil && slices.Contains(o.DropEvents, id)
+		return o.DropOutbox || o.AckAll
 	})
 	open := 0
 	for _, l := range w.job.Leases {
@@ -296,8 +296,8 @@ func TestResumeEffects(t *testing.T) {
 		o.Leases[1].JobID != testJob || o.Leases[1].State != stRetired {
 		t.Errorf("leases: %+v", o.Leases)
 	}
-	if !slices.Equal(o.DropEvents, []uuid.UUID{leaseA}) || *o.DropAbove != 6 || o.Interrupt {
-		t.Errorf("events: %v, above %v, interrupt %v", o.DropEvents, *o.DropAbove, o.Interrupt)
+	if !o.DropOutbox || *o.DropAbove != 6 || o.Interrupt {
+		t.Errorf("events: %v, above %v, interrupt %v", o.DropOutbox, *o.DropAbove, o.Interrupt)
 	}
 	if r := o.Job; r.Revision != 4 || r.Sequence != 6 || r.ConfirmedRevision != 4 || r.ConfirmedSequence != 6 || r.State != stRunning {
 		t.Errorf("row: %+v", r)

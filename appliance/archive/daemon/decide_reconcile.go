@@ -79,11 +79,10 @@ func resume(c *pb.Command, f Facts) Outcome {
 		o.Interrupt = o.Interrupt || open
 		l.State = pb.LeaseState_LEASE_STATE_RETIRED
 		o.Leases = append(o.Leases, l)
-		o.DropEvents = append(o.DropEvents, l.CommandID)
 	}
 	o.Leases = append(o.Leases, remembered(c, f)...)
 	o.Job = adopt(row, a)
-	o.DropAbove = &o.Job.Sequence
+	o.DropAbove, o.DropOutbox = &o.Job.Sequence, true // all that is unconfirmed is of named leases
 	if stays {
 		o.Job.State, o.Work = pb.JobState_JOB_STATE_RUNNING, true
 	}

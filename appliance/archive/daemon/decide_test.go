@@ -270,7 +270,7 @@ func TestDecisionTable(t *testing.T) {
 			if got := (want{o.Status, code, o.Store, state}); got != test.want {
 				t.Errorf("got %+v (%v), want %+v", got, o.Error, test.want)
 			}
-			if o.Status != accept && (o.Job != nil || o.NewJob != nil || len(o.Leases) > 0 || len(o.DropEvents) > 0 || o.DropOutbox ||
+			if o.Status != accept && (o.Job != nil || o.NewJob != nil || len(o.Leases) > 0 || o.DropOutbox ||
 				o.DropAbove != nil || o.AckAll || o.Route != nil || o.Work || o.Interrupt) {
 				t.Errorf("%v has an effect: %+v", o.Status, o)
 			}

@@ -108,24 +108,12 @@ func markAcked(tx *store.Tx, job uuid.UUID, through uint64) (int64, error) {
 	return res.RowsAffected(), err
 }
 
-// dropUnacked removes the unconfirmed events of the lease and returns the highest sequence removed, 0 when none.
-func dropUnacked(tx *store.Tx, command uuid.UUID) (uint64, error) {
-	return dropUnconfirmed(tx, "command_id", command)
-}
-
 // dropOutbox removes every unconfirmed event of the job and returns the highest sequence removed, 0 when none.
-func dropOutbox(tx *store.Tx, job uuid.UUID) (uint64, error) {
-	return dropUnconfirmed(tx, "job_id", job)
-}
-
-// dropUnconfirmed removes the unconfirmed events whose column has the value and returns the highest sequence removed.
-func dropUnconfirmed(tx *store.Tx, column string, value uuid.UUID) (uint64, error) {
-	which, highest := column+" = ? AND acked = 0", uint64(0)
-	err := tx.QueryRow("SELECT coalesce(max(sequence), 0) FROM outbox WHERE "+which, value).Scan(&highest)
-	if err != nil || highest == 0 {
+func dropOutbox(tx *store.Tx, job uuid.UUID) (highest uint64, err error) {
+	if err := tx.QueryRow("SELECT coalesce(max(sequence), 0) FROM outbox WHERE job_id = ? AND acked = 0", job).Scan(&highest); err != nil {
 		return 0, err
 	}
-	return highest, exec(tx, "DELETE FROM outbox WHERE "+which, value)
+	return highest, exec(tx, "DELETE FROM outbox WHERE job_id = ? AND acked = 0", job)
 }
 
 // dropEventsAbove removes the job's events above the sequence.

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -69,16 +70,10 @@ func routeOf(c *pb.Command) (id string, side pb.ParticipantRole) {
 }
 
 // routeRefusal asks the route's kind about a new or changed route.
-func (d *Daemon) routeRefusal(_ context.Context, c *pb.Command) *pb.ErrorDetail {
-	var r *pb.Route
-	var side pb.ParticipantRole
-	switch op := c.GetOperation().(type) {
-	case *pb.Command_CreateRoute:
-		r, side = op.CreateRoute.GetRoute(), op.CreateRoute.GetSide()
-	case *pb.Command_UpdateRoute:
-		r, side = op.UpdateRoute.GetRoute(), op.UpdateRoute.GetSide()
-	}
+func (d *Daemon) routeRefusal(c *pb.Command) *pb.ErrorDetail {
+	r := cmp.Or(c.GetCreateRoute().GetRoute(), c.GetUpdateRoute().GetRoute())
 	if kind := d.o.Routes[r.GetKind()]; kind != nil {
+		_, side := routeOf(c)
 		return kind.Check(r, side)
 	}
 	return nil // the capability is missing: Decide says so

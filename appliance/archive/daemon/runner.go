@@ -139,7 +139,7 @@ func (d *Daemon) job(w *work) *Job {
 	j := &Job{ID: w.row.ID, ClientID: d.id.ClientID, Definition: w.row.Definition, Digest: w.row.Digest, Role: w.row.Role,
 		Committed: w.row.Committed, Record: w.record, Journal: &journal{d: d, job: w.row.ID}}
 	if w.route != nil {
-		j.Route, j.RouteSide = w.route.Route, w.route.Side
+		j.Route = w.route.Route
 	}
 	j.JournalOf = func(id uuid.UUID) Journal { return &journal{d: d, job: id} }
 	j.Evidence = func(ctx context.Context, step pb.JobStep) (*pb.StepEvidence, error) {
@@ -148,14 +148,16 @@ func (d *Daemon) job(w *work) *Job {
 	return j
 }
 
+// otherWorkers bounds all steps together that have no places of their own, and PURGE as many again.
+const otherWorkers = 4
+
 // slot waits for a place among the workers of the step: TRANSFER and VERIFY have their own for each root, and PURGE has its
 // own, for it may wait long for the end of a retention.
 func (d *Daemon) slot(ctx context.Context, w *work) (release func(), err error) {
-	key, n := "", d.o.Workers.Others
+	key, n := "", otherWorkers
 	switch w.execute.GetStep() {
 	case pb.JobStep_JOB_STEP_TRANSFER:
-		endpoint := w.route.endpoint()
-		key, n = "transfer\x00"+endpoint.GetRootId(), d.o.Workers.TransfersPerRoot
+		key, n = "transfer\x00"+d.job(w).Route.GetTarget().GetRootId(), d.o.Workers.TransfersPerRoot
 	case pb.JobStep_JOB_STEP_VERIFY:
 		key, n = "verify\x00"+w.row.Definition.GetDestination().GetContentRootId(), d.o.Workers.VerifiesPerRoot
 	case pb.JobStep_JOB_STEP_PURGE:
@@ -174,17 +176,6 @@ func (d *Daemon) slot(ctx context.Context, w *work) (release func(), err error) 
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
-}
-
-// endpoint is this side's end of the route; nil for no route.
-func (r *RouteRow) endpoint() *pb.RouteEndpoint {
-	if r == nil {
-		return nil
-	}
-	if r.Side == pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE {
-		return r.Route.GetSource()
-	}
-	return r.Route.GetTarget()
 }
 
 // guarded calls fn and turns a panic into an error with INTERNAL.

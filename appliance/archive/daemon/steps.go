@@ -48,8 +48,6 @@ type Job struct {
 	Committed bool
 	// Route is this daemon's side of the job's route; nil for jobs without one and for a route that is not there.
 	Route *pb.Route
-	// RouteSide is the side that this daemon has of Route.
-	RouteSide pb.ParticipantRole
 	// Record is the commit record, nil before the commit point. A COMMIT or RELEASE that finds it only rolls forward.
 	Record *CommitRecord
 	// Journal is the job's own journal.

@@ -134,7 +134,7 @@ func (r *run) steps(ctx context.Context) error {
 
 func (r *run) job(s *side, role pb.ParticipantRole) *daemon.Job {
 	return &daemon.Job{ID: uuid.MustParse(r.def.JobId), ClientID: s.id, Definition: r.def, Digest: archive.DefinitionDigest(r.def), Route: r.route,
-		Role: role, RouteSide: role, Journal: &journal{},
+		Role: role, Journal: &journal{},
 		Evidence: func(_ context.Context, step pb.JobStep) (*pb.StepEvidence, error) {
 			if archive.Executor(step) != role {
 				return nil, nil

@@ -393,7 +393,6 @@ func (r *rig) job(s *side) *daemon.Job {
 	if s == r.dst {
 		j.Role = pb.ParticipantRole_PARTICIPANT_ROLE_TARGET
 	}
-	j.RouteSide = j.Role
 	j.JournalOf = func(uuid.UUID) daemon.Journal { return s.earlier }
 	if s.stop != nil {
 		j.Journal = stopping{s.journal, s.stop}
