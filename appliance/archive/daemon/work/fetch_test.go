@@ -282,3 +282,15 @@ func TestFetchOfManyFilesUnderCuts(t *testing.T) {
 	must(t, s.fetch(t.Context()))
 	s.whole(2 << 20)
 }
+
+func TestAFurtherAttemptLeavesTheSpaceThatIsToStayFree(t *testing.T) {
+	s := mixed(t).over(targetDials)
+	for keep, refused := range map[uint64]bool{1: false, 1 << 60: true} {
+		task := &daemon.Task{Job: s.job(s.dst), Execute: s.command(transfer), Progress: func(*pb.Progress) {}}
+		task.Execute.StepAttempt, task.Job.Definition.Policies.KeepFreeBytes = 2, keep
+		_, err := s.dst.worker.Run(t.Context(), task)
+		if step, _ := errors.AsType[*daemon.StepError](err); (step != nil && step.Detail.GetCode() == pb.ErrorCode_ERROR_CODE_NO_SPACE) != refused {
+			t.Errorf("with %d bytes to stay free: %v", keep, err)
+		}
+	}
+}

@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/copyfile"
 	"signalbox/appliance/archive/files/layout"
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/loop"
 )
 
@@ -24,6 +25,11 @@ const lookAgain = 5 * time.Second
 
 // transfer brings the job directory into the receive root (archive 3.2, 6.1).
 func (w *Worker) transfer(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, error) {
+	if t.Execute.GetStepAttempt() > 1 {
+		if err := w.keepsFree(t.Job); err != nil {
+			return nil, err
+		}
+	}
 	kind := t.Job.Route.GetKind()
 	if kind == pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY || t.Way == pb.RouteWay_ROUTE_WAY_SHARED_DIRECTORY {
 		return w.transferShared(ctx, t)
@@ -32,6 +38,20 @@ func (w *Worker) transfer(ctx context.Context, t *daemon.Task) (*pb.StepEvidence
 		return w.fetch(ctx, t, c, t.Limit)
 	}
 	return nil, failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, fmt.Sprintf("routes of kind %v are not known here", kind))
+}
+
+// keepsFree stops a further attempt from taking the space that is to stay free. The preflight has seen only to the first.
+func (w *Worker) keepsFree(job *daemon.Job) error {
+	to, id, err := w.receiveRoot(job)
+	if err != nil {
+		return err
+	}
+	_, free, err := to.Space()
+	if keep := job.Definition.GetPolicies().GetKeepFreeBytes(); err == nil && free <= keep {
+		return failure(pb.ErrorCode_ERROR_CODE_NO_SPACE, fmt.Sprintf("receive root %s has %s, and %s are to stay free", id, human.Size(free), human.Size(keep)),
+			"root_id", id)
+	}
+	return err
 }
 
 // transferShared copies from the shared outbox: by link or clone on one file system, otherwise by bytes, each file going
