@@ -58,6 +58,10 @@ const (
 		UPDATE archive_policies SET troubles = '{}' WHERE rule ->> 'refresh'`
 )
 
+// withoutPaging is for every server: these only said how far a daemon's answer had come.
+const withoutPaging = `DROP TABLE inventory_queries; ALTER TABLE inventory_requests DROP COLUMN single; ALTER TABLE inventory_requests DROP COLUMN next_page;
+	ALTER TABLE archive_route_updates DROP COLUMN buffered`
+
 // intendedChanges says, for each fixture and in its own schema, which values migrations change on purpose.
 var intendedChanges = map[string][]string{
 	releasedServer: {
@@ -114,7 +118,11 @@ func TestReleasedDatabasesOpenWhole(t *testing.T) {
 			if warnings := upgradeReleased(t, fixture, path); warnings != "" {
 				t.Error(warnings)
 			}
-			checkRowsKept(t, unpackReleased(t, fixture, t.TempDir(), intendedChanges[fixture]...), path)
+			changes := intendedChanges[fixture]
+			if strings.HasSuffix(fixture, "/server.db.gz") {
+				changes = append([]string{withoutPaging}, changes...)
+			}
+			checkRowsKept(t, unpackReleased(t, fixture, t.TempDir(), changes...), path)
 		})
 	}
 }
