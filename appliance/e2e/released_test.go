@@ -58,23 +58,23 @@ const (
 		UPDATE archive_policies SET troubles = '{}' WHERE rule ->> 'refresh'`
 )
 
-// withoutPaging is for every server: these only said how far a daemon's answer had come.
+// These only said how far a daemon's answer had come.
 const withoutPaging = `DROP TABLE inventory_queries; ALTER TABLE inventory_requests DROP COLUMN single; ALTER TABLE inventory_requests DROP COLUMN next_page;
 	ALTER TABLE archive_route_updates DROP COLUMN buffered`
 
 // intendedChanges says, for each fixture and in its own schema, which values migrations change on purpose.
 var intendedChanges = map[string][]string{
 	releasedServer: {
-		withoutOfflineTold,
+		withoutOfflineTold, withoutPaging,
 		// "normal" stood for "no priority".
 		`UPDATE commands SET payload = replace(payload, '"priority":"normal"', '"priority":null') WHERE status = 'pending'`,
 	},
 	"schema-31/server.db.gz": {
 		// An enabled policy's jobs run in the name of whoever enabled it.
 		`UPDATE archive_batches SET started_by = created_by WHERE operation = 'policy'`,
-		withoutToldAt, withoutOfflineTold,
+		withoutToldAt, withoutOfflineTold, withoutPaging,
 	},
-	"schema-56/server.db.gz":         {movedToTaskRetries, withoutToldAt, withoutOfflineTold, roomsClosed, withoutRefreshes},
+	"schema-56/server.db.gz":         {movedToTaskRetries, withoutToldAt, withoutOfflineTold, roomsClosed, withoutRefreshes, withoutPaging},
 	"schema-79/daemon-source.db.gz":  {withoutPendingFiles},
 	"schema-79/daemon-target.db.gz":  {withoutPendingFiles},
 	"schema-120/daemon-source.db.gz": {withoutPendingFiles},
@@ -84,7 +84,7 @@ var intendedChanges = map[string][]string{
 		// TestAnUpgradeKeepsWhatWasReported checks that these rows arrive in the ledger.
 		`DROP TABLE notification_conditions; DROP TABLE notification_deferrals; DROP TABLE archive_policy_reported`,
 		withoutToldAt, withoutOfflineTold, roomsClosed, bridgedClosed, withoutUnreviewed,
-		withoutRefreshes, withoutTheirFacts,
+		withoutRefreshes, withoutTheirFacts, withoutPaging,
 	},
 	"schema-120/server.db.gz": {
 		// These only marked what 0.5.0 had yet to take over from earlier releases.
@@ -92,7 +92,7 @@ var intendedChanges = map[string][]string{
 		`UPDATE archive_policies SET rule = json_remove(rule, '$.git_patterns')`,
 		// No update disables a policy any more.
 		`ALTER TABLE archive_policies DROP COLUMN interrupted_at`,
-		roomsClosed, bridgedClosed, withoutUnreviewed, withoutRefreshes, withoutTheirFacts,
+		roomsClosed, bridgedClosed, withoutUnreviewed, withoutRefreshes, withoutTheirFacts, withoutPaging,
 		`ALTER TABLE archive_preview_files DROP COLUMN verdict; DROP INDEX archive_copies_corrupt_versions;
 			ALTER TABLE archive_copies DROP COLUMN versions_corrupt_since; ALTER TABLE archive_copies DROP COLUMN source_attributes;
 			DROP TABLE archive_policy_shortfalls; DROP TABLE archive_policy_content;
@@ -118,11 +118,7 @@ func TestReleasedDatabasesOpenWhole(t *testing.T) {
 			if warnings := upgradeReleased(t, fixture, path); warnings != "" {
 				t.Error(warnings)
 			}
-			changes := intendedChanges[fixture]
-			if strings.HasSuffix(fixture, "/server.db.gz") {
-				changes = append([]string{withoutPaging}, changes...)
-			}
-			checkRowsKept(t, unpackReleased(t, fixture, t.TempDir(), changes...), path)
+			checkRowsKept(t, unpackReleased(t, fixture, t.TempDir(), intendedChanges[fixture]...), path)
 		})
 	}
 }
