@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -366,16 +367,14 @@ func TestArchiveReplacedSocket(t *testing.T) {
 		e *pb.Envelope
 	}
 	first := make(chan held, 1)
+	var isTaken atomic.Bool
 	r.nas.onSend(func(c *heldConn, e *pb.Envelope) bool {
-		if e.GetJobEvent() != nil {
-			select {
-			case first <- held{c, e}:
-				c.takeAway()
-				return false
-			default:
-			}
+		if e.GetJobEvent() == nil || isTaken.Swap(true) {
+			return true
 		}
-		return true
+		c.takeAway()
+		first <- held{c, e}
+		return false
 	})
 	j := r.run("films", nil)
 	old := await(t, "the first event", first)
