@@ -85,7 +85,7 @@ type folderSetup struct {
 	Progress string // the URL that continues it
 	Problem  string
 
-	// Only in the response to the form.
+	// The server keeps no link, so the page sends these back with each check.
 	Reach reach
 	Joins []folderJoin
 }
@@ -142,7 +142,16 @@ func folderProgressPage(v *visit) (*page, error) {
 	p, s, err := v.continueFolder()
 	if fault.Is(err, fault.Conflict) {
 		s.Problem = sentence(fault.Message(err))
+	} else if err != nil {
+		return nil, err
+	}
+	if s.Problem == "" && len(s.Waiting) == 0 {
 		return p, nil
 	}
-	return p, err
+	s.Reach = reach{URL: v.PostForm.Get("loopback"), Loopback: v.PostForm.Has("loopback")}
+	machines, commands := v.PostForm["join.machine"], v.PostForm["join.command"]
+	for i := range min(len(machines), len(commands)) {
+		s.Joins = append(s.Joins, folderJoin{machines[i], commands[i]})
+	}
+	return p, nil
 }

@@ -18,6 +18,9 @@ func TestABackupIsSetUpFromTwoPaths(t *testing.T) {
 	}
 	form("from.path", "~/docs").is(http.StatusUnprocessableEntity, "Must be an absolute path")
 	form("to.path", "/docs/backup").is(http.StatusUnprocessableEntity, "outside the directory")
-	form("to.machine", "nas").shows("On desk", "--folder /docs", "On nas", "--destination '/my backup'", "Waiting for nas:/my backup to connect")
+	guide := form("to.machine", "nas").shows("On desk", "--folder /docs", "On nas", "--destination '/my backup'", "Waiting for nas:/my backup to connect")
+	if checked := admin.submit(admin.submit(guide)); checked.text() != guide.text() {
+		t.Errorf("Check now has changed the guide from\n%s\nto\n%s", guide.text(), checked.text())
+	}
 	admin.post("/folders/progress?from.machine=desk&from.path=/docs&to.machine=nas&to.path=/b").shows("Waiting for desk:/docs").lacks("code=")
 }

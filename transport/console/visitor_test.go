@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/cookiejar"
 	"net/url"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -82,6 +83,20 @@ func (v *visitor) post(path string, pairs ...string) seen {
 		form.Set("current_password", v.password)
 	}
 	return v.send("POST", path, form)
+}
+
+// submit sends the first form of a page's main part with its hidden fields.
+func (v *visitor) submit(p seen, pairs ...string) seen {
+	v.t.Helper()
+	_, main, _ := strings.Cut(p.html, "<main")
+	m := regexp.MustCompile(`(?s)<form[^>]* method="post" action="([^"]*)".*?</form>`).FindStringSubmatch(main)
+	if m == nil {
+		v.t.Fatalf("%s has no form: %.2000s", p.path, p.text())
+	}
+	for _, input := range regexp.MustCompile(`<input type="hidden" name="([^"]*)" value="([^"]*)"`).FindAllStringSubmatch(m[0], -1) {
+		pairs = append(pairs, input[1], html.UnescapeString(input[2]))
+	}
+	return v.post(strings.TrimPrefix(html.UnescapeString(m[1]), console.Prefix), pairs...)
 }
 
 func (v *visitor) send(method, path string, form url.Values) seen {
