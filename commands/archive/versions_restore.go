@@ -59,7 +59,7 @@ A preview is shown first. The restore starts after you confirm, or with --yes.`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&asOf, "as-of", "", "a date or yesterday, which means its end; a local or ISO 8601 time; or a duration back from now, such as 3d")
+	f.StringVar(&asOf, "as-of", "", asOfHelp)
 	f.BoolVar(&body.Beside, "beside", false, "restore into a new directory beside the folder")
 	f.BoolVar(&body.Delete, "delete", false, "also take away the files and folders that did not exist at that time")
 	f.StringVar(&from, "from", "", "the destination, as MACHINE:PATH or either part, or the daemon with the copy (default: the one with the latest snapshot)")

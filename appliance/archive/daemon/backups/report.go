@@ -5,11 +5,10 @@ import (
 	"path/filepath"
 	"slices"
 
-	"google.golang.org/protobuf/types/known/timestamppb"
-
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/snapshot"
+	"signalbox/appliance/archive/snapshot/history"
 	"signalbox/appliance/archive/wire/valid"
 )
 
@@ -53,11 +52,6 @@ func (all *problems) addByCause(list []snapshot.Problem) {
 	}
 }
 
-func infoOf(s *snapshot.Snapshot) *pb.SnapshotInfo {
-	return &pb.SnapshotInfo{Number: s.Number, TakenAt: timestamppb.New(s.Time), Files: uint64(s.Files), Bytes: uint64(s.Bytes), Pinned: s.Pinned,
-		LostFiles: uint64(s.Lost)}
-}
-
 func (c *call) reportOf(r *snapshot.Result, err error) (*pb.BackupReport, error) {
 	if err != nil {
 		return nil, err
@@ -88,7 +82,7 @@ func (c *call) reportOf(r *snapshot.Result, err error) (*pb.BackupReport, error)
 		}
 		return nil
 	})
-	report, room := &pb.BackupReport{Newest: infoOf(r.Snapshot), Problems: all}, c.room/2
+	report, room := &pb.BackupReport{Newest: history.Info(r.Snapshot), Problems: all}, c.room/2
 	for _, p := range r.Unread {
 		if p.Cause == snapshot.Busy && len(report.Busy) < archive.MaxBusyPaths && len(p.Path) < room {
 			report.Busy, room = append(report.Busy, p.Path), room-len(p.Path)

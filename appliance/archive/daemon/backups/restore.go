@@ -11,6 +11,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/snapshot"
+	"signalbox/appliance/archive/snapshot/history"
 )
 
 // restoresCache is shared by all restores, which therefore run one at a time.
@@ -126,7 +127,7 @@ func (r *restoring) plan(source *snapshot.Source) (*snapshot.Restore, error) {
 		default:
 			r.report.Added, r.report.Bytes = r.report.Added+1, r.report.Bytes+change.Bytes
 		}
-		if room -= len(c.Path) + elementBytes; room > 0 {
+		if room -= len(c.Path) + history.ElementBytes; room > 0 {
 			r.report.Changes = append(r.report.Changes, change)
 		}
 		return nil

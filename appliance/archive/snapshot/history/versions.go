@@ -1,4 +1,4 @@
-package backups
+package history
 
 import (
 	"cmp"
@@ -12,9 +12,9 @@ import (
 )
 
 // versions lists the contents that the files at or below a path have lost from one snapshot to the next.
-func (h *history) versions(dir string, offset uint64) (*pb.BackupResponse, error) {
+func (h *History) versions(dir string, offset uint64, room int) (*pb.BackupResponse, error) {
 	var all []*pb.OldVersion
-	add := func(was snapshot.Hash, next *snapshot.Snapshot, is snapshot.Hash) error {
+	add := func(was snapshot.Hash, next *Record, is snapshot.Hash) error {
 		found, err := h.retired(dir, was, is)
 		for _, v := range found {
 			v.RetiredAt = timestamppb.New(next.Time)
@@ -27,15 +27,15 @@ func (h *history) versions(dir string, offset uint64) (*pb.BackupResponse, error
 			return nil, err
 		}
 	}
-	for i := 1; i < len(h.snapshots); i++ {
-		if err := add(h.snapshots[i-1].Tree, h.snapshots[i], h.snapshots[i].Tree); err != nil {
+	for i := 1; i < len(h.Snapshots); i++ {
+		if err := add(h.Snapshots[i-1].Tree, h.Snapshots[i], h.Snapshots[i].Tree); err != nil {
 			return nil, err
 		}
 	}
 	slices.SortFunc(all, func(a, b *pb.OldVersion) int {
 		return cmp.Or(cmp.Compare(a.Path, b.Path), b.RetiredAt.AsTime().Compare(a.RetiredAt.AsTime()))
 	})
-	r := &pb.BackupResponse{Versions: page(all, offset, h.room), Total: uint64(len(all))}
+	r := &pb.BackupResponse{Versions: page(all, offset, room), Total: uint64(len(all))}
 	for _, v := range all {
 		r.TotalBytes += v.Bytes
 	}
@@ -43,7 +43,7 @@ func (h *history) versions(dir string, offset uint64) (*pb.BackupResponse, error
 }
 
 // retired compares two trees at a path. A file that was only renamed there is no old version.
-func (h *history) retired(dir string, before, after snapshot.Hash) (found []*pb.OldVersion, err error) {
+func (h *History) retired(dir string, before, after snapshot.Hash) (found []*pb.OldVersion, err error) {
 	was, err := h.entry(before, dir)
 	if err != nil || was == nil {
 		return nil, err
@@ -70,9 +70,9 @@ func (h *history) retired(dir string, before, after snapshot.Hash) (found []*pb.
 	case was.Kind != snapshot.Directory:
 		err = visit(snapshot.Change{Was: was, Is: is})
 	case is != nil && is.Kind == snapshot.Directory:
-		err = h.reader.Diff(h.ctx, was.Hash, is.Hash, visit)
+		err = h.Reader.Diff(h.ctx, was.Hash, is.Hash, visit)
 	default:
-		err = h.reader.Diff(h.ctx, was.Hash, snapshot.Hash{}, visit)
+		err = h.Reader.Diff(h.ctx, was.Hash, snapshot.Hash{}, visit)
 	}
 	return slices.DeleteFunc(found, func(v *pb.OldVersion) bool { return v.Deleted && renamed[v.Path] }), err
 }
