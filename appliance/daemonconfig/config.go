@@ -171,6 +171,8 @@ type Root struct {
 	Disk string `toml:"disk"`
 	// StateDir stands for .archive-control of a content root, outside it and on its file system; empty: that lies in the root.
 	StateDir string `toml:"state_dir"`
+	// Before is a shell command that runs in a content root before each of its backups.
+	Before string `toml:"before"`
 }
 
 // Share is a [[shared]]: where this machine sees the outbox of another one.

@@ -112,6 +112,8 @@ func Render(e Example) []byte {
 			line("disk = %q", r.Disk)
 			line("# Holds the daemon's files (trash, work areas) outside the root, on the same mount. Empty: .archive-control in the root.")
 			line("state_dir = %q", r.StateDir)
+			line("# A shell command that runs in the root before each of its backups, such as a database's dump.")
+			line("before = %q", r.Before)
 		}
 	}
 	line("")

@@ -153,6 +153,9 @@ func (v *validator) roots(c *Config) {
 		} else if r.Disk != "" && !idRule.MatchString(r.Disk) {
 			v.add(at, "disk %s", idText)
 		}
+		if r.Before != "" && r.Kind != Content {
+			v.add(at, "before is only for roots of kind content: no other is backed up")
+		}
 		v.stateDir(at, r, c.Roots)
 		kinds[r.Kind]++
 		v.require(at+" path", r.Path, "must be set")

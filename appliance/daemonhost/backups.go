@@ -15,6 +15,7 @@ func (h *Host) newBackups() *backups.Service {
 	write := copyfile.NewBucket(h.o.Clock, cmp.Or(c.Work.WriteRate.Bytes(), c.Work.ReadRate.Bytes()))
 	return backups.New(backups.Options{Roots: h.roots, Content: h.content.inventory, StateDir: filepath.Join(c.DataDir, "backups"), Clock: h.o.Clock,
 		ReadLimit: copyfile.NewBucket(h.o.Clock, c.Work.ReadRate.Bytes()),
+		Before:    h.commandBefore,
 		Covered:   h.scrubs.Forget,
 		IsOwnRoot: func(id string) bool { return h.roots.inDestination[id] != "" },
 		Dial: func(ctx context.Context, routeID, callID string) (backups.Stream, error) {

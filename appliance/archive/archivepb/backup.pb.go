@@ -246,6 +246,7 @@ type BackupRequest struct {
 	//	*BackupRequest_Query
 	//	*BackupRequest_Restore
 	//	*BackupRequest_Migrate
+	//	*BackupRequest_Before
 	Operation     isBackupRequest_Operation `protobuf_oneof:"operation"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -390,6 +391,15 @@ func (x *BackupRequest) GetMigrate() *MigrateRoot {
 	return nil
 }
 
+func (x *BackupRequest) GetBefore() *RunBefore {
+	if x != nil {
+		if x, ok := x.Operation.(*BackupRequest_Before); ok {
+			return x.Before
+		}
+	}
+	return nil
+}
+
 type isBackupRequest_Operation interface {
 	isBackupRequest_Operation()
 }
@@ -439,6 +449,11 @@ type BackupRequest_Migrate struct {
 	Migrate *MigrateRoot `protobuf:"bytes,24,opt,name=migrate,proto3,oneof"`
 }
 
+type BackupRequest_Before struct {
+	// At a source. The call stays open after its response, and the command does not run again until it ends.
+	Before *RunBefore `protobuf:"bytes,30,opt,name=before,proto3,oneof"`
+}
+
 func (*BackupRequest_Scan) isBackupRequest_Operation() {}
 
 func (*BackupRequest_Offer) isBackupRequest_Operation() {}
@@ -456,6 +471,8 @@ func (*BackupRequest_Query) isBackupRequest_Operation() {}
 func (*BackupRequest_Restore) isBackupRequest_Operation() {}
 
 func (*BackupRequest_Migrate) isBackupRequest_Operation() {}
+
+func (*BackupRequest_Before) isBackupRequest_Operation() {}
 
 // BackupResponse is the one response to a BackupRequest.
 type BackupResponse struct {
@@ -488,6 +505,8 @@ type BackupResponse struct {
 	Path string `protobuf:"bytes,13,opt,name=path,proto3" json:"path,omitempty"`
 	// With snapshots_sha256: that of the list without its last one.
 	EarlierSha256 string `protobuf:"bytes,14,opt,name=earlier_sha256,json=earlierSha256,proto3" json:"earlier_sha256,omitempty"`
+	// Of before: how the command has failed; empty if it has not, or if there is none.
+	BeforeFailure string `protobuf:"bytes,30,opt,name=before_failure,json=beforeFailure,proto3" json:"before_failure,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -620,6 +639,50 @@ func (x *BackupResponse) GetEarlierSha256() string {
 	return ""
 }
 
+func (x *BackupResponse) GetBeforeFailure() string {
+	if x != nil {
+		return x.BeforeFailure
+	}
+	return ""
+}
+
+// RunBefore runs the command that the daemon's own configuration has for the root. The server can neither set nor read it.
+type RunBefore struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RunBefore) Reset() {
+	*x = RunBefore{}
+	mi := &file_archive_control_v1_backup_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunBefore) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunBefore) ProtoMessage() {}
+
+func (x *RunBefore) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_backup_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunBefore.ProtoReflect.Descriptor instead.
+func (*RunBefore) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{2}
+}
+
 // BackupScope is the part of a root that a policy covers.
 type BackupScope struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -639,7 +702,7 @@ type BackupScope struct {
 
 func (x *BackupScope) Reset() {
 	*x = BackupScope{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[2]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -651,7 +714,7 @@ func (x *BackupScope) String() string {
 func (*BackupScope) ProtoMessage() {}
 
 func (x *BackupScope) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[2]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -664,7 +727,7 @@ func (x *BackupScope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupScope.ProtoReflect.Descriptor instead.
 func (*BackupScope) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{2}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *BackupScope) GetPaths() []string {
@@ -717,7 +780,7 @@ type BackupSource struct {
 
 func (x *BackupSource) Reset() {
 	*x = BackupSource{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[3]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -729,7 +792,7 @@ func (x *BackupSource) String() string {
 func (*BackupSource) ProtoMessage() {}
 
 func (x *BackupSource) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[3]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -742,7 +805,7 @@ func (x *BackupSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupSource.ProtoReflect.Descriptor instead.
 func (*BackupSource) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{3}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *BackupSource) GetDaemon() string {
@@ -781,7 +844,7 @@ type BackupOrigin struct {
 
 func (x *BackupOrigin) Reset() {
 	*x = BackupOrigin{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[4]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -793,7 +856,7 @@ func (x *BackupOrigin) String() string {
 func (*BackupOrigin) ProtoMessage() {}
 
 func (x *BackupOrigin) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[4]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -806,7 +869,7 @@ func (x *BackupOrigin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupOrigin.ProtoReflect.Descriptor instead.
 func (*BackupOrigin) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{4}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *BackupOrigin) GetRouteId() string {
@@ -851,7 +914,7 @@ type ScanSource struct {
 
 func (x *ScanSource) Reset() {
 	*x = ScanSource{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[5]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -863,7 +926,7 @@ func (x *ScanSource) String() string {
 func (*ScanSource) ProtoMessage() {}
 
 func (x *ScanSource) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[5]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -876,7 +939,7 @@ func (x *ScanSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanSource.ProtoReflect.Descriptor instead.
 func (*ScanSource) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{5}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ScanSource) GetRouteId() string {
@@ -934,7 +997,7 @@ type OfferBackup struct {
 
 func (x *OfferBackup) Reset() {
 	*x = OfferBackup{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[6]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -946,7 +1009,7 @@ func (x *OfferBackup) String() string {
 func (*OfferBackup) ProtoMessage() {}
 
 func (x *OfferBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[6]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -959,7 +1022,7 @@ func (x *OfferBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfferBackup.ProtoReflect.Descriptor instead.
 func (*OfferBackup) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{6}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *OfferBackup) GetRouteId() string {
@@ -1001,7 +1064,7 @@ type TakeSnapshot struct {
 
 func (x *TakeSnapshot) Reset() {
 	*x = TakeSnapshot{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[7]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1013,7 +1076,7 @@ func (x *TakeSnapshot) String() string {
 func (*TakeSnapshot) ProtoMessage() {}
 
 func (x *TakeSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[7]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1026,7 +1089,7 @@ func (x *TakeSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeSnapshot.ProtoReflect.Descriptor instead.
 func (*TakeSnapshot) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{7}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *TakeSnapshot) GetOrigin() *BackupOrigin {
@@ -1098,7 +1161,7 @@ type EvictedFiles struct {
 
 func (x *EvictedFiles) Reset() {
 	*x = EvictedFiles{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[8]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1110,7 +1173,7 @@ func (x *EvictedFiles) String() string {
 func (*EvictedFiles) ProtoMessage() {}
 
 func (x *EvictedFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[8]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1123,7 +1186,7 @@ func (x *EvictedFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvictedFiles.ProtoReflect.Descriptor instead.
 func (*EvictedFiles) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{8}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *EvictedFiles) GetJobId() string {
@@ -1153,7 +1216,7 @@ type ApproveSnapshot struct {
 
 func (x *ApproveSnapshot) Reset() {
 	*x = ApproveSnapshot{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[9]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1165,7 +1228,7 @@ func (x *ApproveSnapshot) String() string {
 func (*ApproveSnapshot) ProtoMessage() {}
 
 func (x *ApproveSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[9]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1178,7 +1241,7 @@ func (x *ApproveSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveSnapshot.ProtoReflect.Descriptor instead.
 func (*ApproveSnapshot) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{9}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ApproveSnapshot) GetSeen() uint64 {
@@ -1208,7 +1271,7 @@ type ExpireSnapshots struct {
 
 func (x *ExpireSnapshots) Reset() {
 	*x = ExpireSnapshots{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[10]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1220,7 +1283,7 @@ func (x *ExpireSnapshots) String() string {
 func (*ExpireSnapshots) ProtoMessage() {}
 
 func (x *ExpireSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[10]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1233,7 +1296,7 @@ func (x *ExpireSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireSnapshots.ProtoReflect.Descriptor instead.
 func (*ExpireSnapshots) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{10}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ExpireSnapshots) GetKeepVersions() *durationpb.Duration {
@@ -1265,7 +1328,7 @@ type ScrubPart struct {
 
 func (x *ScrubPart) Reset() {
 	*x = ScrubPart{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[11]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1277,7 +1340,7 @@ func (x *ScrubPart) String() string {
 func (*ScrubPart) ProtoMessage() {}
 
 func (x *ScrubPart) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[11]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1290,7 +1353,7 @@ func (x *ScrubPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubPart.ProtoReflect.Descriptor instead.
 func (*ScrubPart) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{11}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ScrubPart) GetFrom() uint32 {
@@ -1329,7 +1392,7 @@ type ScrubBackup struct {
 
 func (x *ScrubBackup) Reset() {
 	*x = ScrubBackup{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[12]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1341,7 +1404,7 @@ func (x *ScrubBackup) String() string {
 func (*ScrubBackup) ProtoMessage() {}
 
 func (x *ScrubBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[12]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1354,7 +1417,7 @@ func (x *ScrubBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubBackup.ProtoReflect.Descriptor instead.
 func (*ScrubBackup) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{12}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ScrubBackup) GetRepair() bool {
@@ -1395,7 +1458,7 @@ type BackupQuery struct {
 
 func (x *BackupQuery) Reset() {
 	*x = BackupQuery{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[13]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1407,7 +1470,7 @@ func (x *BackupQuery) String() string {
 func (*BackupQuery) ProtoMessage() {}
 
 func (x *BackupQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[13]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1420,7 +1483,7 @@ func (x *BackupQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupQuery.ProtoReflect.Descriptor instead.
 func (*BackupQuery) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{13}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *BackupQuery) GetTopic() BackupTopic {
@@ -1466,7 +1529,7 @@ type StoredBackup struct {
 
 func (x *StoredBackup) Reset() {
 	*x = StoredBackup{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[14]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1478,7 +1541,7 @@ func (x *StoredBackup) String() string {
 func (*StoredBackup) ProtoMessage() {}
 
 func (x *StoredBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[14]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1491,7 +1554,7 @@ func (x *StoredBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredBackup.ProtoReflect.Descriptor instead.
 func (*StoredBackup) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{14}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *StoredBackup) GetRootId() string {
@@ -1538,7 +1601,7 @@ type SnapshotInfo struct {
 
 func (x *SnapshotInfo) Reset() {
 	*x = SnapshotInfo{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[15]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1550,7 +1613,7 @@ func (x *SnapshotInfo) String() string {
 func (*SnapshotInfo) ProtoMessage() {}
 
 func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[15]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1563,7 +1626,7 @@ func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotInfo.ProtoReflect.Descriptor instead.
 func (*SnapshotInfo) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{15}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SnapshotInfo) GetNumber() uint64 {
@@ -1630,7 +1693,7 @@ type BackupReport struct {
 
 func (x *BackupReport) Reset() {
 	*x = BackupReport{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[16]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1642,7 +1705,7 @@ func (x *BackupReport) String() string {
 func (*BackupReport) ProtoMessage() {}
 
 func (x *BackupReport) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[16]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1655,7 +1718,7 @@ func (x *BackupReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupReport.ProtoReflect.Descriptor instead.
 func (*BackupReport) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{16}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *BackupReport) GetNewest() *SnapshotInfo {
@@ -1696,7 +1759,7 @@ type BackupProblem struct {
 
 func (x *BackupProblem) Reset() {
 	*x = BackupProblem{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[17]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1708,7 +1771,7 @@ func (x *BackupProblem) String() string {
 func (*BackupProblem) ProtoMessage() {}
 
 func (x *BackupProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[17]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1721,7 +1784,7 @@ func (x *BackupProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupProblem.ProtoReflect.Descriptor instead.
 func (*BackupProblem) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{17}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *BackupProblem) GetKind() BackupProblemKind {
@@ -1771,7 +1834,7 @@ type OldVersion struct {
 
 func (x *OldVersion) Reset() {
 	*x = OldVersion{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[18]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1783,7 +1846,7 @@ func (x *OldVersion) String() string {
 func (*OldVersion) ProtoMessage() {}
 
 func (x *OldVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[18]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1796,7 +1859,7 @@ func (x *OldVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OldVersion.ProtoReflect.Descriptor instead.
 func (*OldVersion) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{18}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *OldVersion) GetPath() string {
@@ -1859,7 +1922,7 @@ type RestoreFiles struct {
 
 func (x *RestoreFiles) Reset() {
 	*x = RestoreFiles{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[19]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1871,7 +1934,7 @@ func (x *RestoreFiles) String() string {
 func (*RestoreFiles) ProtoMessage() {}
 
 func (x *RestoreFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[19]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1884,7 +1947,7 @@ func (x *RestoreFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreFiles.ProtoReflect.Descriptor instead.
 func (*RestoreFiles) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{19}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RestoreFiles) GetRestoreId() string {
@@ -1966,7 +2029,7 @@ type RestoreReport struct {
 
 func (x *RestoreReport) Reset() {
 	*x = RestoreReport{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[20]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1978,7 +2041,7 @@ func (x *RestoreReport) String() string {
 func (*RestoreReport) ProtoMessage() {}
 
 func (x *RestoreReport) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[20]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1991,7 +2054,7 @@ func (x *RestoreReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreReport.ProtoReflect.Descriptor instead.
 func (*RestoreReport) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{20}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RestoreReport) GetAdded() uint64 {
@@ -2060,7 +2123,7 @@ type RestoreChange struct {
 
 func (x *RestoreChange) Reset() {
 	*x = RestoreChange{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[21]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2072,7 +2135,7 @@ func (x *RestoreChange) String() string {
 func (*RestoreChange) ProtoMessage() {}
 
 func (x *RestoreChange) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[21]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2085,7 +2148,7 @@ func (x *RestoreChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreChange.ProtoReflect.Descriptor instead.
 func (*RestoreChange) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{21}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RestoreChange) GetPath() string {
@@ -2131,7 +2194,7 @@ type MigrateRoot struct {
 
 func (x *MigrateRoot) Reset() {
 	*x = MigrateRoot{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[22]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2143,7 +2206,7 @@ func (x *MigrateRoot) String() string {
 func (*MigrateRoot) ProtoMessage() {}
 
 func (x *MigrateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[22]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2156,7 +2219,7 @@ func (x *MigrateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrateRoot.ProtoReflect.Descriptor instead.
 func (*MigrateRoot) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{22}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *MigrateRoot) GetFacts() []byte {
@@ -2184,7 +2247,7 @@ var File_archive_control_v1_backup_proto protoreflect.FileDescriptor
 
 const file_archive_control_v1_backup_proto_rawDesc = "" +
 	"\n" +
-	"\x1farchive_control/v1/backup.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/errors.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xfe\x04\n" +
+	"\x1farchive_control/v1/backup.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/errors.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xb7\x05\n" +
 	"\rBackupRequest\x12\x17\n" +
 	"\acall_id\x18\x01 \x01(\tR\x06callId\x12\x17\n" +
 	"\aroot_id\x18\x02 \x01(\tR\x06rootId\x12\x12\n" +
@@ -2197,8 +2260,9 @@ const file_archive_control_v1_backup_proto_rawDesc = "" +
 	"\x05scrub\x18\x15 \x01(\v2\x1f.archive_control.v1.ScrubBackupH\x00R\x05scrub\x127\n" +
 	"\x05query\x18\x16 \x01(\v2\x1f.archive_control.v1.BackupQueryH\x00R\x05query\x12<\n" +
 	"\arestore\x18\x17 \x01(\v2 .archive_control.v1.RestoreFilesH\x00R\arestore\x12;\n" +
-	"\amigrate\x18\x18 \x01(\v2\x1f.archive_control.v1.MigrateRootH\x00R\amigrateB\v\n" +
-	"\toperationJ\x06\b\x84\a\x10\xe8\a\"\x87\x05\n" +
+	"\amigrate\x18\x18 \x01(\v2\x1f.archive_control.v1.MigrateRootH\x00R\amigrate\x127\n" +
+	"\x06before\x18\x1e \x01(\v2\x1d.archive_control.v1.RunBeforeH\x00R\x06beforeB\v\n" +
+	"\toperationJ\x06\b\x84\a\x10\xe8\a\"\xae\x05\n" +
 	"\x0eBackupResponse\x12\x17\n" +
 	"\acall_id\x18\x01 \x01(\tR\x06callId\x125\n" +
 	"\x05error\x18\x02 \x01(\v2\x1f.archive_control.v1.ErrorDetailR\x05error\x12!\n" +
@@ -2215,7 +2279,9 @@ const file_archive_control_v1_backup_proto_rawDesc = "" +
 	"\arestore\x18\v \x01(\v2!.archive_control.v1.RestoreReportR\arestore\x12)\n" +
 	"\x10snapshots_sha256\x18\f \x01(\tR\x0fsnapshotsSha256\x12\x12\n" +
 	"\x04path\x18\r \x01(\tR\x04path\x12%\n" +
-	"\x0eearlier_sha256\x18\x0e \x01(\tR\rearlierSha256J\x06\b\x84\a\x10\xe8\a\"\xa8\x01\n" +
+	"\x0eearlier_sha256\x18\x0e \x01(\tR\rearlierSha256\x12%\n" +
+	"\x0ebefore_failure\x18\x1e \x01(\tR\rbeforeFailureJ\x06\b\x84\a\x10\xe8\a\"\x13\n" +
+	"\tRunBeforeJ\x06\b\x84\a\x10\xe8\a\"\xa8\x01\n" +
 	"\vBackupScope\x12\x14\n" +
 	"\x05paths\x18\x01 \x03(\tR\x05paths\x12\x1a\n" +
 	"\bexcludes\x18\x02 \x03(\tR\bexcludes\x12\x16\n" +
@@ -2374,84 +2440,86 @@ func file_archive_control_v1_backup_proto_rawDescGZIP() []byte {
 }
 
 var file_archive_control_v1_backup_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_archive_control_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_archive_control_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_archive_control_v1_backup_proto_goTypes = []any{
 	(BackupTopic)(0),              // 0: archive_control.v1.BackupTopic
 	(BackupProblemKind)(0),        // 1: archive_control.v1.BackupProblemKind
 	(RestoreStep)(0),              // 2: archive_control.v1.RestoreStep
 	(*BackupRequest)(nil),         // 3: archive_control.v1.BackupRequest
 	(*BackupResponse)(nil),        // 4: archive_control.v1.BackupResponse
-	(*BackupScope)(nil),           // 5: archive_control.v1.BackupScope
-	(*BackupSource)(nil),          // 6: archive_control.v1.BackupSource
-	(*BackupOrigin)(nil),          // 7: archive_control.v1.BackupOrigin
-	(*ScanSource)(nil),            // 8: archive_control.v1.ScanSource
-	(*OfferBackup)(nil),           // 9: archive_control.v1.OfferBackup
-	(*TakeSnapshot)(nil),          // 10: archive_control.v1.TakeSnapshot
-	(*EvictedFiles)(nil),          // 11: archive_control.v1.EvictedFiles
-	(*ApproveSnapshot)(nil),       // 12: archive_control.v1.ApproveSnapshot
-	(*ExpireSnapshots)(nil),       // 13: archive_control.v1.ExpireSnapshots
-	(*ScrubPart)(nil),             // 14: archive_control.v1.ScrubPart
-	(*ScrubBackup)(nil),           // 15: archive_control.v1.ScrubBackup
-	(*BackupQuery)(nil),           // 16: archive_control.v1.BackupQuery
-	(*StoredBackup)(nil),          // 17: archive_control.v1.StoredBackup
-	(*SnapshotInfo)(nil),          // 18: archive_control.v1.SnapshotInfo
-	(*BackupReport)(nil),          // 19: archive_control.v1.BackupReport
-	(*BackupProblem)(nil),         // 20: archive_control.v1.BackupProblem
-	(*OldVersion)(nil),            // 21: archive_control.v1.OldVersion
-	(*RestoreFiles)(nil),          // 22: archive_control.v1.RestoreFiles
-	(*RestoreReport)(nil),         // 23: archive_control.v1.RestoreReport
-	(*RestoreChange)(nil),         // 24: archive_control.v1.RestoreChange
-	(*MigrateRoot)(nil),           // 25: archive_control.v1.MigrateRoot
-	(*ErrorDetail)(nil),           // 26: archive_control.v1.ErrorDetail
-	(*durationpb.Duration)(nil),   // 27: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 28: google.protobuf.Timestamp
+	(*RunBefore)(nil),             // 5: archive_control.v1.RunBefore
+	(*BackupScope)(nil),           // 6: archive_control.v1.BackupScope
+	(*BackupSource)(nil),          // 7: archive_control.v1.BackupSource
+	(*BackupOrigin)(nil),          // 8: archive_control.v1.BackupOrigin
+	(*ScanSource)(nil),            // 9: archive_control.v1.ScanSource
+	(*OfferBackup)(nil),           // 10: archive_control.v1.OfferBackup
+	(*TakeSnapshot)(nil),          // 11: archive_control.v1.TakeSnapshot
+	(*EvictedFiles)(nil),          // 12: archive_control.v1.EvictedFiles
+	(*ApproveSnapshot)(nil),       // 13: archive_control.v1.ApproveSnapshot
+	(*ExpireSnapshots)(nil),       // 14: archive_control.v1.ExpireSnapshots
+	(*ScrubPart)(nil),             // 15: archive_control.v1.ScrubPart
+	(*ScrubBackup)(nil),           // 16: archive_control.v1.ScrubBackup
+	(*BackupQuery)(nil),           // 17: archive_control.v1.BackupQuery
+	(*StoredBackup)(nil),          // 18: archive_control.v1.StoredBackup
+	(*SnapshotInfo)(nil),          // 19: archive_control.v1.SnapshotInfo
+	(*BackupReport)(nil),          // 20: archive_control.v1.BackupReport
+	(*BackupProblem)(nil),         // 21: archive_control.v1.BackupProblem
+	(*OldVersion)(nil),            // 22: archive_control.v1.OldVersion
+	(*RestoreFiles)(nil),          // 23: archive_control.v1.RestoreFiles
+	(*RestoreReport)(nil),         // 24: archive_control.v1.RestoreReport
+	(*RestoreChange)(nil),         // 25: archive_control.v1.RestoreChange
+	(*MigrateRoot)(nil),           // 26: archive_control.v1.MigrateRoot
+	(*ErrorDetail)(nil),           // 27: archive_control.v1.ErrorDetail
+	(*durationpb.Duration)(nil),   // 28: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 29: google.protobuf.Timestamp
 }
 var file_archive_control_v1_backup_proto_depIdxs = []int32{
-	8,  // 0: archive_control.v1.BackupRequest.scan:type_name -> archive_control.v1.ScanSource
-	9,  // 1: archive_control.v1.BackupRequest.offer:type_name -> archive_control.v1.OfferBackup
-	10, // 2: archive_control.v1.BackupRequest.take:type_name -> archive_control.v1.TakeSnapshot
-	12, // 3: archive_control.v1.BackupRequest.approve:type_name -> archive_control.v1.ApproveSnapshot
-	13, // 4: archive_control.v1.BackupRequest.expire:type_name -> archive_control.v1.ExpireSnapshots
-	15, // 5: archive_control.v1.BackupRequest.scrub:type_name -> archive_control.v1.ScrubBackup
-	16, // 6: archive_control.v1.BackupRequest.query:type_name -> archive_control.v1.BackupQuery
-	22, // 7: archive_control.v1.BackupRequest.restore:type_name -> archive_control.v1.RestoreFiles
-	25, // 8: archive_control.v1.BackupRequest.migrate:type_name -> archive_control.v1.MigrateRoot
-	26, // 9: archive_control.v1.BackupResponse.error:type_name -> archive_control.v1.ErrorDetail
-	19, // 10: archive_control.v1.BackupResponse.report:type_name -> archive_control.v1.BackupReport
-	17, // 11: archive_control.v1.BackupResponse.backups:type_name -> archive_control.v1.StoredBackup
-	18, // 12: archive_control.v1.BackupResponse.snapshots:type_name -> archive_control.v1.SnapshotInfo
-	21, // 13: archive_control.v1.BackupResponse.versions:type_name -> archive_control.v1.OldVersion
-	23, // 14: archive_control.v1.BackupResponse.restore:type_name -> archive_control.v1.RestoreReport
-	5,  // 15: archive_control.v1.ScanSource.scope:type_name -> archive_control.v1.BackupScope
-	14, // 16: archive_control.v1.ScanSource.scrub:type_name -> archive_control.v1.ScrubPart
-	18, // 17: archive_control.v1.OfferBackup.snapshot:type_name -> archive_control.v1.SnapshotInfo
-	7,  // 18: archive_control.v1.TakeSnapshot.origin:type_name -> archive_control.v1.BackupOrigin
-	6,  // 19: archive_control.v1.TakeSnapshot.source:type_name -> archive_control.v1.BackupSource
-	5,  // 20: archive_control.v1.TakeSnapshot.scope:type_name -> archive_control.v1.BackupScope
-	11, // 21: archive_control.v1.TakeSnapshot.evicted:type_name -> archive_control.v1.EvictedFiles
-	27, // 22: archive_control.v1.ExpireSnapshots.keep_versions:type_name -> google.protobuf.Duration
-	27, // 23: archive_control.v1.ExpireSnapshots.keep_deleted:type_name -> google.protobuf.Duration
-	7,  // 24: archive_control.v1.ScrubBackup.origins:type_name -> archive_control.v1.BackupOrigin
-	14, // 25: archive_control.v1.ScrubBackup.part:type_name -> archive_control.v1.ScrubPart
-	0,  // 26: archive_control.v1.BackupQuery.topic:type_name -> archive_control.v1.BackupTopic
-	28, // 27: archive_control.v1.BackupQuery.as_of:type_name -> google.protobuf.Timestamp
-	6,  // 28: archive_control.v1.StoredBackup.source:type_name -> archive_control.v1.BackupSource
-	28, // 29: archive_control.v1.SnapshotInfo.taken_at:type_name -> google.protobuf.Timestamp
-	18, // 30: archive_control.v1.BackupReport.newest:type_name -> archive_control.v1.SnapshotInfo
-	20, // 31: archive_control.v1.BackupReport.problems:type_name -> archive_control.v1.BackupProblem
-	1,  // 32: archive_control.v1.BackupProblem.kind:type_name -> archive_control.v1.BackupProblemKind
-	28, // 33: archive_control.v1.OldVersion.mtime:type_name -> google.protobuf.Timestamp
-	28, // 34: archive_control.v1.OldVersion.retired_at:type_name -> google.protobuf.Timestamp
-	2,  // 35: archive_control.v1.RestoreFiles.step:type_name -> archive_control.v1.RestoreStep
-	7,  // 36: archive_control.v1.RestoreFiles.origin:type_name -> archive_control.v1.BackupOrigin
-	5,  // 37: archive_control.v1.RestoreFiles.scope:type_name -> archive_control.v1.BackupScope
-	24, // 38: archive_control.v1.RestoreReport.changes:type_name -> archive_control.v1.RestoreChange
-	20, // 39: archive_control.v1.RestoreReport.problems:type_name -> archive_control.v1.BackupProblem
-	40, // [40:40] is the sub-list for method output_type
-	40, // [40:40] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	9,  // 0: archive_control.v1.BackupRequest.scan:type_name -> archive_control.v1.ScanSource
+	10, // 1: archive_control.v1.BackupRequest.offer:type_name -> archive_control.v1.OfferBackup
+	11, // 2: archive_control.v1.BackupRequest.take:type_name -> archive_control.v1.TakeSnapshot
+	13, // 3: archive_control.v1.BackupRequest.approve:type_name -> archive_control.v1.ApproveSnapshot
+	14, // 4: archive_control.v1.BackupRequest.expire:type_name -> archive_control.v1.ExpireSnapshots
+	16, // 5: archive_control.v1.BackupRequest.scrub:type_name -> archive_control.v1.ScrubBackup
+	17, // 6: archive_control.v1.BackupRequest.query:type_name -> archive_control.v1.BackupQuery
+	23, // 7: archive_control.v1.BackupRequest.restore:type_name -> archive_control.v1.RestoreFiles
+	26, // 8: archive_control.v1.BackupRequest.migrate:type_name -> archive_control.v1.MigrateRoot
+	5,  // 9: archive_control.v1.BackupRequest.before:type_name -> archive_control.v1.RunBefore
+	27, // 10: archive_control.v1.BackupResponse.error:type_name -> archive_control.v1.ErrorDetail
+	20, // 11: archive_control.v1.BackupResponse.report:type_name -> archive_control.v1.BackupReport
+	18, // 12: archive_control.v1.BackupResponse.backups:type_name -> archive_control.v1.StoredBackup
+	19, // 13: archive_control.v1.BackupResponse.snapshots:type_name -> archive_control.v1.SnapshotInfo
+	22, // 14: archive_control.v1.BackupResponse.versions:type_name -> archive_control.v1.OldVersion
+	24, // 15: archive_control.v1.BackupResponse.restore:type_name -> archive_control.v1.RestoreReport
+	6,  // 16: archive_control.v1.ScanSource.scope:type_name -> archive_control.v1.BackupScope
+	15, // 17: archive_control.v1.ScanSource.scrub:type_name -> archive_control.v1.ScrubPart
+	19, // 18: archive_control.v1.OfferBackup.snapshot:type_name -> archive_control.v1.SnapshotInfo
+	8,  // 19: archive_control.v1.TakeSnapshot.origin:type_name -> archive_control.v1.BackupOrigin
+	7,  // 20: archive_control.v1.TakeSnapshot.source:type_name -> archive_control.v1.BackupSource
+	6,  // 21: archive_control.v1.TakeSnapshot.scope:type_name -> archive_control.v1.BackupScope
+	12, // 22: archive_control.v1.TakeSnapshot.evicted:type_name -> archive_control.v1.EvictedFiles
+	28, // 23: archive_control.v1.ExpireSnapshots.keep_versions:type_name -> google.protobuf.Duration
+	28, // 24: archive_control.v1.ExpireSnapshots.keep_deleted:type_name -> google.protobuf.Duration
+	8,  // 25: archive_control.v1.ScrubBackup.origins:type_name -> archive_control.v1.BackupOrigin
+	15, // 26: archive_control.v1.ScrubBackup.part:type_name -> archive_control.v1.ScrubPart
+	0,  // 27: archive_control.v1.BackupQuery.topic:type_name -> archive_control.v1.BackupTopic
+	29, // 28: archive_control.v1.BackupQuery.as_of:type_name -> google.protobuf.Timestamp
+	7,  // 29: archive_control.v1.StoredBackup.source:type_name -> archive_control.v1.BackupSource
+	29, // 30: archive_control.v1.SnapshotInfo.taken_at:type_name -> google.protobuf.Timestamp
+	19, // 31: archive_control.v1.BackupReport.newest:type_name -> archive_control.v1.SnapshotInfo
+	21, // 32: archive_control.v1.BackupReport.problems:type_name -> archive_control.v1.BackupProblem
+	1,  // 33: archive_control.v1.BackupProblem.kind:type_name -> archive_control.v1.BackupProblemKind
+	29, // 34: archive_control.v1.OldVersion.mtime:type_name -> google.protobuf.Timestamp
+	29, // 35: archive_control.v1.OldVersion.retired_at:type_name -> google.protobuf.Timestamp
+	2,  // 36: archive_control.v1.RestoreFiles.step:type_name -> archive_control.v1.RestoreStep
+	8,  // 37: archive_control.v1.RestoreFiles.origin:type_name -> archive_control.v1.BackupOrigin
+	6,  // 38: archive_control.v1.RestoreFiles.scope:type_name -> archive_control.v1.BackupScope
+	25, // 39: archive_control.v1.RestoreReport.changes:type_name -> archive_control.v1.RestoreChange
+	21, // 40: archive_control.v1.RestoreReport.problems:type_name -> archive_control.v1.BackupProblem
+	41, // [41:41] is the sub-list for method output_type
+	41, // [41:41] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_backup_proto_init() }
@@ -2470,6 +2538,7 @@ func file_archive_control_v1_backup_proto_init() {
 		(*BackupRequest_Query)(nil),
 		(*BackupRequest_Restore)(nil),
 		(*BackupRequest_Migrate)(nil),
+		(*BackupRequest_Before)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2477,7 +2546,7 @@ func file_archive_control_v1_backup_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_archive_control_v1_backup_proto_rawDesc), len(file_archive_control_v1_backup_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   23,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -74,6 +74,9 @@ type Progress struct {
 	BehindSince time.Time `json:"behind_since,omitzero"`
 	Revision    int64     `json:"revision,omitempty"` // of the policy at the last run
 	Failure     Failure   `json:"failure,omitzero"`
+	// BeforeFailure is how the source's own command has last failed. IsRestored holds from a restore into the source until its next scan.
+	BeforeFailure string `json:"before_failure,omitempty"`
+	IsRestored    bool   `json:"is_restored,omitempty"`
 
 	// Listed is the destination's digest of the snapshots that have rows.
 	Listed string   `json:"listed,omitempty"`

@@ -365,7 +365,7 @@ func (s *Service) runAfterRestore(tx *store.Tx, part *Part) error {
 		}
 		tx.Hint(func() { s.Retry(b) })
 		return change(tx, b, func(p *Progress) {
-			if p.Newest.Pinned != 0 {
+			if p.IsRestored = true; p.Newest.Pinned != 0 {
 				p.Restores = append(p.Restores, Step{After: p.Newest.At, Lost: int64(part.Preview.Replaced + part.Preview.Removed)})
 			}
 		})

@@ -45,7 +45,7 @@ func (s *Service) driveRun(b *Backup, w *worker, all []*Backup) time.Time {
 	case hasTarget && b.Problems[busy].Count > 0:
 		due = s.after(b.Scanned.At, min(busyPause, p.Every))
 	}
-	r := &run{Service: s, Backup: new(*b), all: all, approved: approved, isWanted: w.wanted, busy: w.busy}
+	r := &run{Service: s, Backup: new(*b), all: all, approved: approved, isWanted: w.wanted, followsRestore: b.IsRestored, busy: w.busy}
 	if hasTarget {
 		r.target = s.lineTo(b.To)
 	}
@@ -78,6 +78,8 @@ type run struct {
 	approved uint64
 	isWanted bool
 	busy     []string
+	// followsRestore skips the source's command, which would overwrite a dump that has just been restored.
+	followsRestore bool
 }
 
 func (r *run) destination() place { return place{r.To, r.TargetRoot, *r.Name} }
@@ -230,13 +232,23 @@ func (r *run) scan(ctx context.Context, routeID string) (_ *pb.BackupOrigin, end
 	if !r.isWanted && r.Failure.Count == 0 && r.isScrubDue(r.SourceVerifiedAt) && r.scrubHours().Open(began) {
 		q.Scrub = r.nextPart(r.Backup, r.SourceScrub)
 	}
-	r.withWorker(r.ID, func(w *worker) { w.scrubsSource = q.Scrub != nil })
-	origin, end, err := r.origin(ctx, r.Backup, r.all, q)
-	r.withWorker(r.ID, func(w *worker) { w.scrubsSource = false })
+	failure, endBefore, err := r.before(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
+	r.withWorker(r.ID, func(w *worker) { w.scrubsSource = q.Scrub != nil })
+	origin, endScan, err := r.origin(ctx, r.Backup, r.all, q)
+	r.withWorker(r.ID, func(w *worker) { w.scrubsSource = false })
+	if err != nil {
+		endBefore()
+		return nil, nil, err
+	}
+	end = func() {
+		endScan()
+		endBefore()
+	}
 	if err := r.update(ctx, r.Backup, func(_ *store.Tx, p *Progress) error {
+		p.BeforeFailure, p.IsRestored = failure, p.IsRestored && !r.followsRestore
 		p.Scanned, p.SourceVerifiedAt = Reading{origin.GetStateSha256(), began}, cmp.Or(p.SourceVerifiedAt, began)
 		if q.Scrub != nil && p.SourceScrub.advance(q.Scrub, began) {
 			p.SourceVerifiedAt, p.SourceScrub = p.SourceScrub.Began, Pass{}
@@ -248,6 +260,15 @@ func (r *run) scan(ctx context.Context, routeID string) (_ *pb.BackupOrigin, end
 		return nil, nil, err
 	}
 	return origin, end, nil
+}
+
+// before has the source run its own command.
+func (r *run) before(ctx context.Context) (failure string, end func(), err error) {
+	if r.Replicates || r.followsRestore {
+		return r.BeforeFailure, func() {}, nil
+	}
+	response, end, err := r.open(ctx, place{daemon: r.From, root: r.SourceRoot}, &pb.BackupRequest{Operation: &pb.BackupRequest_Before{Before: &pb.RunBefore{}}})
+	return response.GetBeforeFailure(), end, err
 }
 
 func (p *Progress) noteBacklog() {

@@ -225,6 +225,9 @@ const smallReserve = 64 << 20
 
 // unread names what the newest snapshot has in an earlier version, or not at all.
 func (j *judge) unread() {
+	if j.BeforeFailure != "" {
+		j.add(AtRisk, Failed, "", "the command before the backup has failed on %s: %s; all files are backed up as it left them", j.sourceMachine(), j.BeforeFailure)
+	}
 	if p := j.Problems[mountMissing]; p.Count > 0 && !j.AcceptMounts {
 		j.add(AtRisk, Blocked, "", "the disk at %s is not mounted, or is another one, so the backup keeps its earlier files; if it is gone for good, run `%s`",
 			p, j.policyCommand("forget")).Forgettable = true

@@ -48,6 +48,8 @@ type Options struct {
 	// Dial reaches what a call serves at the source of a route.
 	Dial   func(ctx context.Context, routeID, callID string) (Stream, error)
 	Failed func(rootID string, err error)
+	// Before returns the command that is to run before each backup of a root; nil if there is none.
+	Before func(rootID string) func(context.Context) error
 	// Covered is told which folders of a root a backup has, by their paths. Their files change without jobs.
 	Covered func(ctx context.Context, rootID string, has func(place string) bool) error
 }
@@ -99,6 +101,8 @@ func (c *call) run() (_ *pb.BackupResponse, err error) {
 	}
 	defer c.root.Pin()()
 	switch op := c.q.GetOperation().(type) {
+	case *pb.BackupRequest_Before:
+		return c.before()
 	case *pb.BackupRequest_Scan:
 		return nil, c.scan(op.Scan)
 	case *pb.BackupRequest_Offer:

@@ -109,6 +109,27 @@ func (c *call) dial(o *pb.BackupOrigin) (_ Stream, state statePage, err error) {
 	return stream, state, nil
 }
 
+// before stays open, so that the run for another destination does not rewrite a dump while this one is sending it.
+func (c *call) before() (*pb.BackupResponse, error) {
+	r, command := &pb.BackupResponse{}, c.o.Before(c.q.GetRootId())
+	if command == nil {
+		return r, nil
+	}
+	unlock, err := c.writers.Lock(c.ctx, "before "+c.q.GetRootId())
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	if err := command(c.ctx); err != nil {
+		r.BeforeFailure = err.Error()
+	}
+	if c.ctx.Err() == nil {
+		c.respond(r)
+	}
+	<-c.ctx.Done()
+	return nil, nil
+}
+
 func (c *call) scan(q *pb.ScanSource) error {
 	sc, err := c.scopeOf(q.GetScope())
 	if err != nil {

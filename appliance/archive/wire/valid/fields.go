@@ -36,7 +36,7 @@ var formats = byName([]named[format]{
 	{size(1, pathrule.MaxPath), `BackupScope.paths excludes BackupSource.directory StorageEntry.path`},
 	{size(1, 255), `RootRequest.machine RootRequest.directory`},
 	// Texts
-	{text, `backend_problem BackupProblem.detail BackupProblem.paths cache_warning FileUser.name
+	{text, `backend_problem before_failure BackupProblem.detail BackupProblem.paths cache_warning FileUser.name
 		GroupMember.name problem scrub_hours UnhashedResource.name warning WayResult.reason`},
 	{size(1, MaxDetailValue), `files_beside links`},
 	{size(0, MaxErrorMessage), `ErrorDetail.message`},

@@ -20,6 +20,7 @@ func backupRequests() map[string]*pb.BackupRequest {
 	}
 	all := map[string]*pb.BackupRequest{
 		"cancel": {},
+		"before": {Operation: &pb.BackupRequest_Before{Before: &pb.RunBefore{}}},
 		"scan": {Operation: &pb.BackupRequest_Scan{Scan: &pb.ScanSource{RouteId: UUID(4), BackupId: UUID(62), OtherBackupIds: []string{UUID(63)},
 			Scope: scope(), Scrub: &pb.ScrubPart{From: 512, BytesPerSecond: 1 << 20}, Busy: []string{"app.log"}}}},
 		"offer": {Operation: &pb.BackupRequest_Offer{Offer: &pb.OfferBackup{RouteId: UUID(4), Snapshot: snapshotInfo()}}},
@@ -45,8 +46,9 @@ func backupResponse() *pb.BackupResponse {
 		return []*pb.BackupProblem{{Kind: pb.BackupProblemKind_BACKUP_PROBLEM_KIND_UNREADABLE, Count: 2, Paths: []string{"private"}, Detail: "permission denied"}}
 	}
 	return &pb.BackupResponse{CallId: UUID(60), Error: Failure(), StateSha256: Hash(30), SnapshotsSha256: Hash(32), EarlierSha256: Hash(33), Total: 1, TotalBytes: 12, Path: "cv.txt",
-		Report:  &pb.BackupReport{Newest: snapshotInfo(), Problems: problems(), Busy: []string{"app.log"}},
-		Backups: []*pb.StoredBackup{{RootId: "archive", Name: "box-docs", Source: backupSource()}}, UnmigratedRootIds: []string{"old"},
+		BeforeFailure: "exit status 1",
+		Report:        &pb.BackupReport{Newest: snapshotInfo(), Problems: problems(), Busy: []string{"app.log"}},
+		Backups:       []*pb.StoredBackup{{RootId: "archive", Name: "box-docs", Source: backupSource()}}, UnmigratedRootIds: []string{"old"},
 		Snapshots: []*pb.SnapshotInfo{snapshotInfo()},
 		Versions:  []*pb.OldVersion{{Path: "cv.txt", Bytes: 12, Mtime: at(19), RetiredAt: at(20), Deleted: true}},
 		Restore: &pb.RestoreReport{Added: 1, Replaced: 2, Removed: 3, Touched: 4, Bytes: 12, Problems: problems(),
