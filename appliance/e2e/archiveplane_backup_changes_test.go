@@ -300,7 +300,9 @@ func TestNoAllClearSaysSafeDuringAHold(t *testing.T) {
 	r.tells(alerts, "desk:/docs")
 	r.changePolicy("desk.docs", func(rule *shape.PolicyRule) { rule.KeepFreeBytes = 1 << 20 })
 	r.are(verified)
-	r.Eventually("the policy to be met", func() bool { return r.Count(`SELECT count(*) FROM archive_policy_shortfalls WHERE verdict = 'met'`) == 1 })
+	r.Eventually("the policy to be met", func() bool {
+		return r.Count(`SELECT count(*) FROM archive_policy_shortfalls WHERE verdict = 'met'`) == 1
+	})
 	s.shell(t, `rm -r a`)
 	r.are(isPinned)
 	r.tells(alerts, "on hold")
