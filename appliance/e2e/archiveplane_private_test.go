@@ -128,6 +128,12 @@ func TestUndoingTheMoveOfAPrivateTorrentLeavesOneSeeder(t *testing.T) {
 	newPrivateRig(t, mockedPair).movesAndComesBack()
 }
 
+func TestAPrivateTorrentThatIsMovedAfterItsCopyHasOneSeeder(t *testing.T) {
+	r := newPrivateRig(t, mockedPair)
+	r.copy()
+	r.movesAndComesBack()
+}
+
 func TestAPolicyHandsAPrivateTorrentOverWhenItEvicts(t *testing.T) {
 	needs.WholeSuite(t)
 	newPrivateRig(t, mockedPair).isEvictedByAPolicyLater()

@@ -32,7 +32,6 @@ const (
 	LeaveStoppedPolicy = "--leave-stopped, activation LEAVE_STOPPED"
 	Start              = "--start starts it"
 	CopyOnly           = "copy without --evict-after"
-	RefreshAndGiveUp   = "use signalbox jobs refresh with --evict-after"
 	ByEviction         = "with signalbox jobs evict"
 	Refresh            = " (signalbox jobs refresh)"
 	Restore            = "(signalbox jobs restore)"
@@ -48,7 +47,7 @@ const (
 
 // Hints lists them all, the longer of two with the same prefix first.
 var Hints = []string{ApproveRefresh, KeepDir, LeaveOut, CopyBytesByPolicy, CopyBytes, LibraryLinks, DropPieces, LeaveStoppedPolicy, LeaveStopped,
-	Start, CopyOnly, RefreshAndGiveUp, ByEviction, Refresh, Restore, Scrub, RetryPolicy, RefreshPolicy, ForgetContent, Repair, RepairContent, Accept,
+	Start, CopyOnly, ByEviction, Refresh, Restore, Scrub, RetryPolicy, RefreshPolicy, ForgetContent, Repair, RepairContent, Accept,
 	AttributeLoss}
 
 // Role names stand for daemons in the reason why a transport does not work: its author, the target, does not know the source's

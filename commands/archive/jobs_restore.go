@@ -27,12 +27,12 @@ func newJobsRestoreCommand(opts *cli.Options) *cobra.Command {
 		Long: `Restore evicted content from the source's trash, at any time before it is purged. The job may be waiting or held,
 and its target may be offline. From then on the job purges nothing; it ends as cancelled when every file is back.
 
-Name the eviction by its job, or by source and resource as for jobs evict.
+Name the eviction by its job or that of its move, or by source and resource as for jobs evict.
 
 Nothing is replaced: when the name of a file is taken, the job is held. Move that file away and restore again.
 
 For a refresh, a new job restores the copy to its state before it, which also undoes later refreshes. Newer versions go to the
-target's trash, and the source is not touched. Name the refresh by its job, or the last one by its target and resource.
+target's trash, and only the target changes. Name the refresh by its job, or the last one by its target and resource.
 
 For the ID that versions restore has printed, it puts back the files that were replaced.`,
 		Example: `  signalbox jobs restore nas shows --watch

@@ -15,6 +15,8 @@ func jobState(j *shape.Job) string {
 	switch {
 	case j.Waiting != nil:
 		return "waiting: " + words(j.Waiting.Reason)
+	case j.Move != nil && *j.Move != "moved":
+		return "copied: " + words(*j.Move)
 	case j.Restored():
 		return j.State + ": restored"
 	case j.Outcome != nil:

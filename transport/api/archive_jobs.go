@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 
@@ -118,6 +119,7 @@ func (a *API) restoreJob(c *call, in shape.JobReason) (out shape.JobDetail, err 
 	if d.IsRefresh() {
 		id, err = a.Archive.Jobs.UndoRefresh(c.Context(), id, in.Reason, by(c))
 	} else {
+		id = cmp.Or(d.Evict, id) // a move is undone by its eviction
 		err = a.Archive.Jobs.Restore(c.Context(), id, in.Reason, by(c))
 	}
 	if err != nil {

@@ -63,6 +63,10 @@ func showJob(l *job.Listed) shape.Job {
 	out.ResourceID, out.RouteID, out.EvictAfter, out.Refresh = req.ResourceID, idOrNull(req.Route), req.EvictAfter, req.Refresh
 	out.Undoes = req.Undoes.Strings()
 	out.Mend, out.EvictJobID = req.Mend != "", idOrNull(l.Evict)
+	if l.Eviction != nil {
+		eviction := showJob(l.Eviction)
+		out.Move = new(eviction.AsMove())
+	}
 	out.Reason, out.BatchID, out.PolicyID = optional.Of(req.Origin.Reason), idOrNull(req.Origin.Batch), idOrNull(req.Origin.Policy)
 	return out
 }

@@ -66,7 +66,7 @@ func TestAMoveWantsItsNameAndEndsInTheTrash(t *testing.T) {
 	preview := r.preview(r.nas, "move", "policies.trash_retention_seconds", "2d").shows("deleted after 2 days").lacks("--allow")
 	r.get(preview.leads("Change…")).shows("Keep evicted content in the trash for")
 	r.post(preview.leads("Move…")).is(http.StatusUnprocessableEntity)
-	r.until(r.post(preview.leads("Move…"), "confirm", "holiday").path, "holiday completed")
+	r.until(r.post(preview.leads("Move…"), "confirm", "holiday").path, "holiday in trash")
 	r.until("/jobs", "keep on attic in trash")
 	_, there := os.Stat(r.attic.Path(appliancetest.ContentRoot, "holiday/beach/1.jpg"))
 	if _, here := os.Stat(r.nas.Path(appliancetest.ContentRoot, "holiday/beach/1.jpg")); there != nil || !os.IsNotExist(here) {

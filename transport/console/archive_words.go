@@ -33,7 +33,6 @@ var pageTerms = map[string]string{
 	term.LeaveStopped:       inQuotes(labelLeaveStopped),
 	term.Start:              inQuotes(labelStart) + " changes that",
 	term.CopyOnly:           "choose Copy instead of Move",
-	term.RefreshAndGiveUp:   "refresh it, then choose “Evict one copy” on the Copies page",
 	term.ByEviction:         "on the Copies page",
 	term.Refresh:            "",
 	term.Restore:            "(“Restore” on its page)",

@@ -24,7 +24,7 @@ type form struct {
 	Cancel   string // URL to go back to
 	CLI      string
 
-	Alternative *link // a riskier variant of the form
+	Alternative *link // another form, such as a riskier variant of this one
 
 	// Do acts on what was sent. If it fails, the form is shown again as it was filled in, with the error at its field.
 	Do func() (*page, error)

@@ -27,6 +27,8 @@ func (j jobRow) Status() string {
 	switch {
 	case j.Held():
 		return "held"
+	case j.Move != nil && *j.Move != "moved":
+		return words(j.Move)
 	case j.Restored():
 		return "restored"
 	case j.InTrash():
@@ -128,6 +130,17 @@ func jobsLead(open shape.Page[shape.Job]) string {
 	return lead
 }
 
+// moveStages say what has become of the source of a move whose copy is complete.
+var moveStages = map[string]string{
+	"evicting":    "The copy is complete, and the source is being evicted.",
+	"held":        "The copy is complete, and the eviction of the source needs a decision.",
+	"in_trash":    "The source is in the trash, so you can still undo the move.",
+	"moved":       "The source is deleted. To undo the move, copy the content back.",
+	"restoring":   "The source is being restored from the trash.",
+	"restored":    "The source is back from the trash, and the copy stays.",
+	"source_kept": "The copy is complete, but the source was not evicted.",
+}
+
 type jobStepRow struct {
 	shape.JobStep
 	Label, Status, Proof string
@@ -199,6 +212,9 @@ func jobPage(v *visit) (*page, error) {
 	lead := row.Purpose() + "."
 	if !j.Ended() && j.State != "manual" {
 		lead += " " + strconv.Itoa(row.Percent()) + "% done."
+	}
+	if j.Move != nil {
+		lead += " " + moveStages[*j.Move]
 	}
 	if left := row.TimeLeft(); left != "" {
 		lead += " This step has " + left + "."

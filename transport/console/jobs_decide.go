@@ -27,7 +27,7 @@ func heldDecisions(j shape.JobDetail) []jobDecision {
 		Files: "Every file stays where it is, for you to inspect and remove."}
 	switch {
 	case len(j.Undoes) > 0:
-		resume.Files = undoDecision.Files
+		resume.Files = undoOf(j).Files
 	case j.Operation == "adopt":
 		resume.Files = "The files are only read."
 	case j.EvictAfter && !j.KeepsSource:
@@ -49,14 +49,18 @@ var (
 		Files: "The source stays as it was. Nothing that the job made at the target is left."}
 	restoreDecision = jobDecision{Name: "restore", Verb: "Restore", Effect: "The job deletes nothing from now on, and ends when every file is back.",
 		Files: "The files move from the trash to their places. Nothing is replaced: if a name is taken, the job is held."}
-	undoDecision = jobDecision{Name: "restore", Verb: "Restore",
-		Effect: "A new job undoes this refresh and all later ones of the copy. A policy then refreshes the copy only with your approval.",
-		Files:  "The old versions move from the trash to their places, and the newer ones go to the trash. The source is not touched."}
 )
+
+// undoOf names the machine that changes, because the target of a refresh may well have the user's own files.
+func undoOf(j shape.JobDetail) jobDecision {
+	target := cmp.Or(j.Target, &shape.JobPeer{Name: "the target"}).Name
+	return jobDecision{Name: "restore", Verb: "Restore", Effect: "A new job undoes this refresh and all later ones of the copy.",
+		Files: "This changes the files on " + target + ": the old versions move from the trash to their places, and the newer ones go to the trash."}
+}
 
 func restoreOf(j shape.JobDetail) jobDecision {
 	if j.Refresh {
-		return undoDecision
+		return undoOf(j)
 	}
 	return restoreDecision
 }
@@ -103,7 +107,11 @@ func (v *visit) jobActions(j shape.JobDetail) (actions []action) {
 		actions = append(actions, action{Label: labelRetry, Icon: "rotate-cw", URL: v.url("jobs", j.ID, "retry"), Post: true, Tone: "primary"})
 	}
 	for _, d := range jobDecisions(j) {
-		actions = append(actions, action{Label: d.Verb + "…", URL: v.url("jobs", j.ID, d.Name)})
+		a := action{Label: d.Verb + "…", URL: v.url("jobs", j.ID, d.Name)}
+		if d.Name == cancelDecision.Name && plain(j.Move) == "in_trash" { // nothing runs that could be cancelled
+			a = action{Label: "Undo…", URL: v.url("jobs", j.EvictJobID, restoreDecision.Name)}
+		}
+		actions = append(actions, a)
 	}
 	if j.State == "failed" && len(j.Undoes) > 0 {
 		actions = append(actions, action{Label: "Start again…", Icon: "rotate-cw", URL: v.url("jobs", j.Undoes[0], "restore")})

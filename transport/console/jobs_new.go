@@ -52,9 +52,10 @@ func newJobForm(v *visit) (*form, error) {
 	}
 	what.Value, route.Value = firstTrip(contents, routes, v.URL.Query().Has("content"))
 	if len(route.Options) == 0 {
-		route.Options, route.Help = []option{{Label: "No route leads from there"}}, "Create one on the Routes page first."
+		route.Options = []option{{Label: "No route leads from there"}}
 	}
 	f.Verb, f.Text = "Preview", []string{"The preview changes nothing. You start the job from there."}
+	f.Alternative = &link{Label: "To reach another machine, create a route to it", URL: v.url("routes", "new")}
 	f.Fields = slices.Concat([]field{what, {Name: "operation", Label: "What to do", Kind: "radio", Options: jobOperationChoices, Value: "transfer"}, route,
 		{Name: "files", Label: "Only these files", Kind: "textarea", Placeholder: "**/*.iso", Help: "One pattern per line. Leave empty for all.", Advanced: true}},
 		jobOptionFields(), []field{{Name: "policies.conflict", Label: "If a file's name is taken", Kind: "select", Advanced: true,

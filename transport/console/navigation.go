@@ -83,10 +83,8 @@ var (
 			{"Batches", "layers", "batches", "batches", ofServer},
 		},
 		{{"Policies", "scroll-text", "policies", "jobs", ofServer}},
-		{
-			{"Daemons", "hard-drive", "daemons", "daemons", ofServer},
-			{"Routes", "route", "routes", "routes", ofServer},
-		},
+		{{"Daemons", "hard-drive", "daemons", "daemons", ofServer}},
+		{{"Routes", "route", "routes", "routes", ofServer}},
 	}
 )
 

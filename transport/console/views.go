@@ -77,7 +77,7 @@ func tone(state any) string {
 		"behind", "no help", "single", "shared", "unverified", "unlisted", "needs consent", "suspended":
 		return "waits"
 	case "started", "running", "working", "dispatched", "in progress", "sending", "starting", "probing", "sent to agent", "acting", "previewing", "due",
-		"downloading", "copying":
+		"downloading", "copying", "evicting", "restoring", "undoing":
 		return "runs"
 	}
 	return ""

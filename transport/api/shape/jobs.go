@@ -58,6 +58,7 @@ type Job struct {
 	ParentID      *string       `json:"parent_id"`
 	EvictAfter    bool          `json:"evict_after"`
 	EvictJobID    *string       `json:"evict_job_id" doc:"The eviction that continues a move"`
+	Move          *string       `json:"move" doc:"How far that eviction is: evicting, held, in_trash, moved, restoring, restored or source_kept"`
 	Refresh       bool          `json:"refresh"`
 	Mend          bool          `json:"mend" doc:"A repair: a refresh of corrupt files only"`
 	Undoes        []string      `json:"undoes,omitempty" doc:"The refreshes that this adoption undoes, oldest first"`
@@ -92,6 +93,25 @@ func (j *Job) InTrash() bool {
 
 // Restored reports whether the job is an eviction that has ended with its content back in place.
 func (j *Job) Restored() bool { return j.Ended() && j.Restore != nil && *j.Restore == "done" }
+
+// AsMove is the Move of the job whose eviction this is.
+func (j *Job) AsMove() string {
+	switch {
+	case j.State == "completed":
+		return "moved"
+	case j.Restored():
+		return "restored"
+	case j.Ended():
+		return "source_kept"
+	case j.Held():
+		return "held"
+	case j.Restore != nil:
+		return "restoring"
+	case j.InTrash():
+		return "in_trash"
+	}
+	return "evicting"
+}
 
 // Held reports whether only a person can get the job on.
 func (j *Job) Held() bool {

@@ -229,13 +229,15 @@ func (p *previewer) check(ctx context.Context, it *Item) ([]preflight.GroupMembe
 	if req.Operation == transferJob {
 		req.Parent = uuid.Nil
 	}
-	v, err := p.try(ctx, it)
-	if err == nil && req.EvictAfter && preflight.NothingToCarry(v.Error) && basis != uuid.Nil { // the second half of a move is left
-		leaveOut := req.LeaveOut
-		*req = req.Eviction(basis)
-		req.LeaveOut = leaveOut
-		v, err = p.try(ctx, it)
+	if req.EvictAfter && basis != uuid.Nil { // if only the second half of a move is left, the copy need not be read twice
+		asCopy := *it
+		asCopy.Request.EvictAfter = false
+		if v, _ := p.try(ctx, &asCopy); preflight.NothingToCarry(v.Error) { // the next try reports an error
+			*req = req.Eviction(basis)
+			req.LeaveOut = asCopy.Request.LeaveOut
+		}
 	}
+	v, err := p.try(ctx, it)
 	now, changes := p.o.Clock.Now(), v.Summary.Refresh
 	switch {
 	case err != nil:
@@ -245,7 +247,7 @@ func (p *previewer) check(ctx context.Context, it *Item) ([]preflight.GroupMembe
 	case it.Detail != "" && req.Operation == transferJob && !preflight.NothingToCarry(v.Error) && !p.sharesPlace(it, &v):
 		it.end(Refused, it.Detail, now)
 		it.Agreed.Code = "path_conflict"
-	case preflight.NothingToCarry(v.Error) && !req.EvictAfter:
+	case preflight.NothingToCarry(v.Error):
 		it.end(Skipped, atTarget, now)
 	case v.Error != nil:
 		it.end(Refused, v.Error.GetMessage(), now)

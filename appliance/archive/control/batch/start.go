@@ -147,7 +147,7 @@ func (q *Queue) setBack(ctx context.Context, it *Item, d *pb.ErrorDetail) error 
 	return q.update(ctx, "set_back", func(tx *store.Tx) error {
 		now, code := tx.Now(), d.GetCode()
 		switch {
-		case preflight.NothingToCarry(d) && !it.Request.EvictAfter:
+		case preflight.NothingToCarry(d):
 			it.end(Skipped, atTarget, now)
 		case !d.GetRetryable():
 			it.end(Failed, d.GetMessage(), now)

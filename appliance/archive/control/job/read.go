@@ -45,6 +45,7 @@ type Listed struct {
 	Source, Target Peer      // zero where the job has none
 	Parent         uuid.UUID // uuid.Nil: none
 	Evict          uuid.UUID // that a move went on with; uuid.Nil: none
+	Eviction       *Listed   // that job
 	Step           pb.JobStep
 	Steps          int
 	Standstill     *Standstill // nil: none
@@ -136,7 +137,11 @@ func (e *Engine) listed(tx store.Reader, j Job) (l Listed, err error) {
 		if err != nil {
 			return l, err
 		}
-		l.Evict = evict.ID
+		eviction, err := e.listed(tx, evict)
+		if err != nil {
+			return l, err
+		}
+		l.Evict, l.Eviction = evict.ID, &eviction
 	}
 	plan := archive.Plan(j.Operation)
 	l.Steps = len(plan)

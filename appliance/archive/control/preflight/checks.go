@@ -297,16 +297,11 @@ func checkExisting(f *Facts) *pb.ErrorDetail {
 			}
 		}
 	}
-	if f.delta().Empty() && !f.Requested.Empty() && !f.lacksDirectory() {
+	// A move still has work to do: it verifies that copy, and evicts the source.
+	if f.delta().Empty() && !f.Requested.Empty() && !f.lacksDirectory() && !f.EvictAfter {
 		next := "adopt it there instead of copying it"
-		if f.EvictAfter {
-			next = "evict the source's copy " + term.ByEviction + "; if no job has verified the target's, adopt it there first"
-		}
 		if f.compared != nil {
 			next += ", or refresh it" + term.Refresh + " for modes, owners, times and hard links"
-			if f.EvictAfter {
-				next = "to verify that copy and evict the source's, " + term.RefreshAndGiveUp
-			}
 		}
 		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, next,
 			fmt.Sprintf("daemon %s has every requested file already", f.Target.Name), "resource_id", r.GetResource().GetResourceId(), presentKey, "true")
