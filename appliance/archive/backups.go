@@ -30,5 +30,5 @@ const (
 )
 
 // DetailOldest is in the details of the error about a path that a backup has, but not as of a time. It has the time of the oldest
-// snapshot if that is later, and is empty otherwise.
+// snapshot if that is later, and the zero time otherwise.
 const DetailOldest = "oldest"

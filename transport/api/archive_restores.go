@@ -14,13 +14,11 @@ import (
 
 func (a *API) createRestore(c *call, in shape.NewRestore) (out shape.Restore, err error) {
 	q := backups.Request{Path: in.Path, From: in.From.ID(), To: in.To.ID(), Root: in.Root, Beside: in.Beside, Delete: in.Delete, AddOnly: in.AddOnly}
-	switch {
-	case in.Delete && (in.Beside || in.AddOnly):
+	if in.Delete && (in.Beside || in.AddOnly) {
 		return out, fault.Field("delete", "excludes beside and add_only")
-	case in.AsOf != "":
-		if q.AsOf = in.AsOf.Time(); q.AsOf.Unix() <= 0 {
-			return out, fault.Field("as_of", "must be after 1970")
-		}
+	}
+	if q.AsOf, err = checkTime("as_of", in.AsOf); err != nil {
+		return out, err
 	}
 	r, err := a.Archive.Backups.Plan(c.Context(), q)
 	if err != nil {
@@ -64,7 +62,7 @@ func showRestore(r *backups.Restore) shape.Restore {
 	for _, p := range r.Parts {
 		problems, _ := p.Sentences()
 		v := p.Preview
-		out.Parts = append(out.Parts, shape.RestorePart{Name: p.Name, From: peer(p.From), To: peer(p.To), Root: p.Root, AsOf: shape.Time(p.TakenAt), Added: v.Added,
+		out.Parts = append(out.Parts, shape.RestorePart{Name: p.Name, From: peer(p.From), To: peer(p.To), Root: p.Root, AsOf: shape.Time(p.AsOf), Added: v.Added,
 			Replaced: v.Replaced, Removed: v.Removed, Touched: v.Touched, Bytes: v.Bytes, Changes: each(v.First, showRestoreChange), Problems: texts(problems)})
 	}
 	return out

@@ -4,6 +4,7 @@ import (
 	"math"
 	"strconv"
 
+	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/backups"
 	"signalbox/transport/api/shape"
 )
@@ -38,7 +39,7 @@ func (a *API) listVersions(c *call, q shape.VersionsQuery) (out shape.VersionPag
 	out.Total, out.TotalBytes, out.Unasked = int(all.Total), all.TotalBytes, texts(all.Unasked)
 	out.Items = each(all.First[min(from, len(all.First)):min(from+limit, len(all.First))], func(v *backups.Version) shape.FileVersion {
 		return shape.FileVersion{Path: v.GetPath(), FullPath: v.FullPath, DaemonID: v.Holder.ID.String(), Daemon: v.Holder.Name, Bytes: v.GetBytes(),
-			Mtime: stampOrNull(v.GetMtime()), Until: shape.Time(v.Until()), Deleted: v.GetDeleted()}
+			Mtime: stampOrNull(v.GetMtime()), Until: shape.Time(v.GetUntil().AsTime()), Deleted: v.GetChange() == pb.FileChange_FILE_CHANGE_REMOVED}
 	})
 	if from+limit < out.Total {
 		out.NextCursor = new(strconv.Itoa(from + limit))

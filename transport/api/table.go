@@ -31,6 +31,7 @@ type route struct {
 	resource string      // of the scope (agents H.1); "" leaves the check to the handler
 	role     access.Role // least role
 	readOnly bool        // needs only the read scope although it is no GET
+	asWrite  bool        // needs the permissions of a write although it is a GET
 	archived bool        // finds archived projects too
 	bulk     bool        // counts in the bulk bucket
 	local    bool        // for the machine's own administrator alone, on the admin socket
@@ -85,7 +86,7 @@ func (s section) of(rows ...route) []route {
 			rt.resource = cmp.Or(rt.resource, s.readResource)
 		}
 		rt.where, rt.resource = cmp.Or(rt.where, s.where), cmp.Or(rt.resource, s.resource)
-		if rt.write = rt.method != http.MethodGet && !rt.readOnly; rt.write {
+		if rt.write = rt.method != http.MethodGet && !rt.readOnly || rt.asWrite; rt.write {
 			rt.role = cmp.Or(rt.role, s.writers)
 		} else {
 			rt.role = cmp.Or(rt.role, s.readers)
@@ -105,5 +106,5 @@ func routes() []route {
 		bulkRetryRoutes(), scheduleRoutes(), fireRoutes(), declaredRoutes(), recordRoutes(), failureRoutes(), trendRoutes(),
 		brokerRoutes(), automationRoutes(), notificationRoutes(), mentionChannelRoutes(),
 		auditRoutes(), roomsRoutes(), saidRoutes(), roomAgentRoutes(), connectionRoutes(), peopleRoutes(), daemonRoutes(),
-		copyRoutes(), archiveRouteRoutes(), jobRoutes(), batchRoutes(), policyRoutes(), folderRoutes(), versionRoutes(), grantRoutes(), bridgeRoutes())
+		copyRoutes(), archiveRouteRoutes(), jobRoutes(), batchRoutes(), policyRoutes(), folderRoutes(), snapshotRoutes(), versionRoutes(), grantRoutes(), bridgeRoutes())
 }

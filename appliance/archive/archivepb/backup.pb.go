@@ -35,6 +35,11 @@ const (
 	BackupTopic_BACKUP_TOPIC_SNAPSHOTS   BackupTopic = 2
 	BackupTopic_BACKUP_TOPIC_PATH        BackupTopic = 3
 	BackupTopic_BACKUP_TOPIC_VERSIONS    BackupTopic = 4
+	// The snapshots with their changes, the newest first.
+	BackupTopic_BACKUP_TOPIC_LOG     BackupTopic = 5
+	BackupTopic_BACKUP_TOPIC_FILES   BackupTopic = 6
+	BackupTopic_BACKUP_TOPIC_CHANGES BackupTopic = 7
+	BackupTopic_BACKUP_TOPIC_SEARCH  BackupTopic = 8
 )
 
 // Enum value maps for BackupTopic.
@@ -45,6 +50,10 @@ var (
 		2: "BACKUP_TOPIC_SNAPSHOTS",
 		3: "BACKUP_TOPIC_PATH",
 		4: "BACKUP_TOPIC_VERSIONS",
+		5: "BACKUP_TOPIC_LOG",
+		6: "BACKUP_TOPIC_FILES",
+		7: "BACKUP_TOPIC_CHANGES",
+		8: "BACKUP_TOPIC_SEARCH",
 	}
 	BackupTopic_value = map[string]int32{
 		"BACKUP_TOPIC_UNSPECIFIED": 0,
@@ -52,6 +61,10 @@ var (
 		"BACKUP_TOPIC_SNAPSHOTS":   2,
 		"BACKUP_TOPIC_PATH":        3,
 		"BACKUP_TOPIC_VERSIONS":    4,
+		"BACKUP_TOPIC_LOG":         5,
+		"BACKUP_TOPIC_FILES":       6,
+		"BACKUP_TOPIC_CHANGES":     7,
+		"BACKUP_TOPIC_SEARCH":      8,
 	}
 )
 
@@ -170,6 +183,63 @@ func (BackupProblemKind) EnumDescriptor() ([]byte, []int) {
 	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{1}
 }
 
+// FileChange is what has happened at a path.
+type FileChange int32
+
+const (
+	// Nothing.
+	FileChange_FILE_CHANGE_UNSPECIFIED FileChange = 0
+	FileChange_FILE_CHANGE_ADDED       FileChange = 1
+	FileChange_FILE_CHANGE_CHANGED     FileChange = 2
+	FileChange_FILE_CHANGE_REMOVED     FileChange = 3
+	FileChange_FILE_CHANGE_RENAMED     FileChange = 4
+)
+
+// Enum value maps for FileChange.
+var (
+	FileChange_name = map[int32]string{
+		0: "FILE_CHANGE_UNSPECIFIED",
+		1: "FILE_CHANGE_ADDED",
+		2: "FILE_CHANGE_CHANGED",
+		3: "FILE_CHANGE_REMOVED",
+		4: "FILE_CHANGE_RENAMED",
+	}
+	FileChange_value = map[string]int32{
+		"FILE_CHANGE_UNSPECIFIED": 0,
+		"FILE_CHANGE_ADDED":       1,
+		"FILE_CHANGE_CHANGED":     2,
+		"FILE_CHANGE_REMOVED":     3,
+		"FILE_CHANGE_RENAMED":     4,
+	}
+)
+
+func (x FileChange) Enum() *FileChange {
+	p := new(FileChange)
+	*p = x
+	return p
+}
+
+func (x FileChange) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (FileChange) Descriptor() protoreflect.EnumDescriptor {
+	return file_archive_control_v1_backup_proto_enumTypes[2].Descriptor()
+}
+
+func (FileChange) Type() protoreflect.EnumType {
+	return &file_archive_control_v1_backup_proto_enumTypes[2]
+}
+
+func (x FileChange) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use FileChange.Descriptor instead.
+func (FileChange) EnumDescriptor() ([]byte, []int) {
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{2}
+}
+
 // RestoreStep is what to do with a restore.
 type RestoreStep int32
 
@@ -208,11 +278,11 @@ func (x RestoreStep) String() string {
 }
 
 func (RestoreStep) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_backup_proto_enumTypes[2].Descriptor()
+	return file_archive_control_v1_backup_proto_enumTypes[3].Descriptor()
 }
 
 func (RestoreStep) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_backup_proto_enumTypes[2]
+	return &file_archive_control_v1_backup_proto_enumTypes[3]
 }
 
 func (x RestoreStep) Number() protoreflect.EnumNumber {
@@ -221,7 +291,7 @@ func (x RestoreStep) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RestoreStep.Descriptor instead.
 func (RestoreStep) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{2}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{3}
 }
 
 // BackupRequest is a call about a backup. Neither side stores it: it ends with its connection, and may be repeated.
@@ -246,6 +316,8 @@ type BackupRequest struct {
 	//	*BackupRequest_Query
 	//	*BackupRequest_Restore
 	//	*BackupRequest_Migrate
+	//	*BackupRequest_Fetch
+	//	*BackupRequest_FetchMore
 	//	*BackupRequest_Before
 	Operation     isBackupRequest_Operation `protobuf_oneof:"operation"`
 	unknownFields protoimpl.UnknownFields
@@ -391,6 +463,24 @@ func (x *BackupRequest) GetMigrate() *MigrateRoot {
 	return nil
 }
 
+func (x *BackupRequest) GetFetch() *FetchContents {
+	if x != nil {
+		if x, ok := x.Operation.(*BackupRequest_Fetch); ok {
+			return x.Fetch
+		}
+	}
+	return nil
+}
+
+func (x *BackupRequest) GetFetchMore() string {
+	if x != nil {
+		if x, ok := x.Operation.(*BackupRequest_FetchMore); ok {
+			return x.FetchMore
+		}
+	}
+	return ""
+}
+
 func (x *BackupRequest) GetBefore() *RunBefore {
 	if x != nil {
 		if x, ok := x.Operation.(*BackupRequest_Before); ok {
@@ -449,6 +539,16 @@ type BackupRequest_Migrate struct {
 	Migrate *MigrateRoot `protobuf:"bytes,24,opt,name=migrate,proto3,oneof"`
 }
 
+type BackupRequest_Fetch struct {
+	// At a destination. The call stays open after its response, and fetch_more reads what it sends.
+	Fetch *FetchContents `protobuf:"bytes,25,opt,name=fetch,proto3,oneof"`
+}
+
+type BackupRequest_FetchMore struct {
+	// UUID of such a call. The response has its next bytes, and none at the end.
+	FetchMore string `protobuf:"bytes,26,opt,name=fetch_more,json=fetchMore,proto3,oneof"`
+}
+
 type BackupRequest_Before struct {
 	// At a source. The call stays open after its response, and the command does not run again until it ends.
 	Before *RunBefore `protobuf:"bytes,30,opt,name=before,proto3,oneof"`
@@ -472,6 +572,10 @@ func (*BackupRequest_Restore) isBackupRequest_Operation() {}
 
 func (*BackupRequest_Migrate) isBackupRequest_Operation() {}
 
+func (*BackupRequest_Fetch) isBackupRequest_Operation() {}
+
+func (*BackupRequest_FetchMore) isBackupRequest_Operation() {}
+
 func (*BackupRequest_Before) isBackupRequest_Operation() {}
 
 // BackupResponse is the one response to a BackupRequest.
@@ -489,13 +593,13 @@ type BackupResponse struct {
 	Backups []*StoredBackup `protobuf:"bytes,5,rep,name=backups,proto3" json:"backups,omitempty"`
 	// Of that query too: the roots whose old versions are not snapshots yet.
 	UnmigratedRootIds []string `protobuf:"bytes,6,rep,name=unmigrated_root_ids,json=unmigratedRootIds,proto3" json:"unmigrated_root_ids,omitempty"`
-	// Of a query for snapshots or for a path.
+	// Of a query for snapshots, the log or a path. For files the one that is listed; for changes the later one, and the earlier one if any.
 	Snapshots []*SnapshotInfo `protobuf:"bytes,7,rep,name=snapshots,proto3" json:"snapshots,omitempty"`
-	// Of a query for versions: a page, by path and then the newest first.
-	Versions []*OldVersion `protobuf:"bytes,8,rep,name=versions,proto3" json:"versions,omitempty"`
-	// How many versions or snapshots there are in all.
+	// Of a query for files, changes, versions or a search: a page, by path and then the newest first.
+	Files []*SnapshotFile `protobuf:"bytes,8,rep,name=files,proto3" json:"files,omitempty"`
+	// How many files or snapshots there are in all.
 	Total uint64 `protobuf:"varint,9,opt,name=total,proto3" json:"total,omitempty"`
-	// Of all versions.
+	// Of all those files.
 	TotalBytes uint64 `protobuf:"varint,10,opt,name=total_bytes,json=totalBytes,proto3" json:"total_bytes,omitempty"`
 	// Of restore.
 	Restore *RestoreReport `protobuf:"bytes,11,opt,name=restore,proto3" json:"restore,omitempty"`
@@ -505,6 +609,12 @@ type BackupResponse struct {
 	Path string `protobuf:"bytes,13,opt,name=path,proto3" json:"path,omitempty"`
 	// With snapshots_sha256: that of the list without its last one.
 	EarlierSha256 string `protobuf:"bytes,14,opt,name=earlier_sha256,json=earlierSha256,proto3" json:"earlier_sha256,omitempty"`
+	// Of a query for a path or for files: the path itself.
+	File *SnapshotFile `protobuf:"bytes,20,opt,name=file,proto3" json:"file,omitempty"`
+	// Of a query: why records or trees were passed over.
+	Warning string `protobuf:"bytes,21,opt,name=warning,proto3" json:"warning,omitempty"`
+	// Of fetch_more.
+	Data []byte `protobuf:"bytes,22,opt,name=data,proto3" json:"data,omitempty"`
 	// Of before: how the command has failed; empty if it has not, or if there is none.
 	BeforeFailure string `protobuf:"bytes,30,opt,name=before_failure,json=beforeFailure,proto3" json:"before_failure,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -590,9 +700,9 @@ func (x *BackupResponse) GetSnapshots() []*SnapshotInfo {
 	return nil
 }
 
-func (x *BackupResponse) GetVersions() []*OldVersion {
+func (x *BackupResponse) GetFiles() []*SnapshotFile {
 	if x != nil {
-		return x.Versions
+		return x.Files
 	}
 	return nil
 }
@@ -637,6 +747,27 @@ func (x *BackupResponse) GetEarlierSha256() string {
 		return x.EarlierSha256
 	}
 	return ""
+}
+
+func (x *BackupResponse) GetFile() *SnapshotFile {
+	if x != nil {
+		return x.File
+	}
+	return nil
+}
+
+func (x *BackupResponse) GetWarning() string {
+	if x != nil {
+		return x.Warning
+	}
+	return ""
+}
+
+func (x *BackupResponse) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
 }
 
 func (x *BackupResponse) GetBeforeFailure() string {
@@ -1446,12 +1577,20 @@ type BackupQuery struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Required.
 	Topic BackupTopic `protobuf:"varint,1,opt,name=topic,proto3,enum=archive_control.v1.BackupTopic" json:"topic,omitempty"`
-	// For PATH and VERSIONS; empty for the whole directory.
+	// Empty for the whole directory.
 	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
-	// For PATH; absent: the last snapshot that has it, and the pinned one if that differs.
+	// For PATH, FILES and CHANGES; absent: the last snapshot that has the path, and for PATH also the pinned one if that differs.
 	AsOf *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=as_of,json=asOf,proto3" json:"as_of,omitempty"`
-	// For SNAPSHOTS and VERSIONS: how many to skip.
-	Offset        uint64 `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"`
+	// How many to skip.
+	Offset uint64 `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"`
+	// The most that a page has; 0: as many as fit.
+	Limit uint64 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
+	// For CHANGES: the earlier side; absent: the snapshot before the later one.
+	Since *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=since,proto3" json:"since,omitempty"`
+	// For SEARCH: the words that a name has.
+	Words string `protobuf:"bytes,7,opt,name=words,proto3" json:"words,omitempty"`
+	// For VERSIONS: also those of the newest snapshot.
+	WithNewest    bool `protobuf:"varint,8,opt,name=with_newest,json=withNewest,proto3" json:"with_newest,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1514,6 +1653,116 @@ func (x *BackupQuery) GetOffset() uint64 {
 	return 0
 }
 
+func (x *BackupQuery) GetLimit() uint64 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *BackupQuery) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *BackupQuery) GetWords() string {
+	if x != nil {
+		return x.Words
+	}
+	return ""
+}
+
+func (x *BackupQuery) GetWithNewest() bool {
+	if x != nil {
+		return x.WithNewest
+	}
+	return false
+}
+
+// FetchContents reads pages and contents of a backup, for a download. Without either it reads the state that has the path.
+type FetchContents struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in BackupQuery.
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// As in BackupQuery.
+	AsOf *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=as_of,json=asOf,proto3" json:"as_of,omitempty"`
+	// The pages of trees.
+	PagesSha256 []string `protobuf:"bytes,3,rep,name=pages_sha256,json=pagesSha256,proto3" json:"pages_sha256,omitempty"`
+	// Each with its path, size and hash.
+	Files []*SnapshotFile `protobuf:"bytes,4,rep,name=files,proto3" json:"files,omitempty"`
+	// Read each file before it is sent, because an earlier attempt brought other bytes.
+	Verify        bool `protobuf:"varint,5,opt,name=verify,proto3" json:"verify,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FetchContents) Reset() {
+	*x = FetchContents{}
+	mi := &file_archive_control_v1_backup_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FetchContents) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FetchContents) ProtoMessage() {}
+
+func (x *FetchContents) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_backup_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FetchContents.ProtoReflect.Descriptor instead.
+func (*FetchContents) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *FetchContents) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *FetchContents) GetAsOf() *timestamppb.Timestamp {
+	if x != nil {
+		return x.AsOf
+	}
+	return nil
+}
+
+func (x *FetchContents) GetPagesSha256() []string {
+	if x != nil {
+		return x.PagesSha256
+	}
+	return nil
+}
+
+func (x *FetchContents) GetFiles() []*SnapshotFile {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
+func (x *FetchContents) GetVerify() bool {
+	if x != nil {
+		return x.Verify
+	}
+	return false
+}
+
 // StoredBackup is a backup at a destination.
 type StoredBackup struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1529,7 +1778,7 @@ type StoredBackup struct {
 
 func (x *StoredBackup) Reset() {
 	*x = StoredBackup{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[15]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1541,7 +1790,7 @@ func (x *StoredBackup) String() string {
 func (*StoredBackup) ProtoMessage() {}
 
 func (x *StoredBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[15]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1554,7 +1803,7 @@ func (x *StoredBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredBackup.ProtoReflect.Descriptor instead.
 func (*StoredBackup) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{15}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *StoredBackup) GetRootId() string {
@@ -1594,14 +1843,22 @@ type SnapshotInfo struct {
 	// For PATH: the tree that has the path. It may be one of evicted or deleted files.
 	TreeSha256 string `protobuf:"bytes,6,opt,name=tree_sha256,json=treeSha256,proto3" json:"tree_sha256,omitempty"`
 	// How many files of the snapshot before it it has replaced or removed.
-	LostFiles     uint64 `protobuf:"varint,7,opt,name=lost_files,json=lostFiles,proto3" json:"lost_files,omitempty"`
+	LostFiles uint64 `protobuf:"varint,7,opt,name=lost_files,json=lostFiles,proto3" json:"lost_files,omitempty"`
+	// For a query but SNAPSHOTS: the time that selects exactly this one.
+	AsOf *timestamppb.Timestamp `protobuf:"bytes,20,opt,name=as_of,json=asOf,proto3" json:"as_of,omitempty"`
+	// Likewise: the plain copy stays at this one.
+	IsPinned bool `protobuf:"varint,21,opt,name=is_pinned,json=isPinned,proto3" json:"is_pinned,omitempty"`
+	// Likewise: how many paths it could not read.
+	Unread uint64 `protobuf:"varint,22,opt,name=unread,proto3" json:"unread,omitempty"`
+	// For LOG: since the snapshot before it; absent if a tree is damaged.
+	Changes       *ChangeCounts `protobuf:"bytes,23,opt,name=changes,proto3" json:"changes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SnapshotInfo) Reset() {
 	*x = SnapshotInfo{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[16]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1613,7 +1870,7 @@ func (x *SnapshotInfo) String() string {
 func (*SnapshotInfo) ProtoMessage() {}
 
 func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[16]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1626,7 +1883,7 @@ func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotInfo.ProtoReflect.Descriptor instead.
 func (*SnapshotInfo) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{16}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SnapshotInfo) GetNumber() uint64 {
@@ -1678,6 +1935,107 @@ func (x *SnapshotInfo) GetLostFiles() uint64 {
 	return 0
 }
 
+func (x *SnapshotInfo) GetAsOf() *timestamppb.Timestamp {
+	if x != nil {
+		return x.AsOf
+	}
+	return nil
+}
+
+func (x *SnapshotInfo) GetIsPinned() bool {
+	if x != nil {
+		return x.IsPinned
+	}
+	return false
+}
+
+func (x *SnapshotInfo) GetUnread() uint64 {
+	if x != nil {
+		return x.Unread
+	}
+	return 0
+}
+
+func (x *SnapshotInfo) GetChanges() *ChangeCounts {
+	if x != nil {
+		return x.Changes
+	}
+	return nil
+}
+
+// ChangeCounts are those of files, links and empty directories.
+type ChangeCounts struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// New paths.
+	Added uint64 `protobuf:"varint,1,opt,name=added,proto3" json:"added,omitempty"`
+	// In content or attributes.
+	Changed uint64 `protobuf:"varint,2,opt,name=changed,proto3" json:"changed,omitempty"`
+	// Without those that were renamed.
+	Removed uint64 `protobuf:"varint,3,opt,name=removed,proto3" json:"removed,omitempty"`
+	// The same content at another path.
+	Renamed       uint64 `protobuf:"varint,4,opt,name=renamed,proto3" json:"renamed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeCounts) Reset() {
+	*x = ChangeCounts{}
+	mi := &file_archive_control_v1_backup_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeCounts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeCounts) ProtoMessage() {}
+
+func (x *ChangeCounts) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_backup_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeCounts.ProtoReflect.Descriptor instead.
+func (*ChangeCounts) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *ChangeCounts) GetAdded() uint64 {
+	if x != nil {
+		return x.Added
+	}
+	return 0
+}
+
+func (x *ChangeCounts) GetChanged() uint64 {
+	if x != nil {
+		return x.Changed
+	}
+	return 0
+}
+
+func (x *ChangeCounts) GetRemoved() uint64 {
+	if x != nil {
+		return x.Removed
+	}
+	return 0
+}
+
+func (x *ChangeCounts) GetRenamed() uint64 {
+	if x != nil {
+		return x.Renamed
+	}
+	return 0
+}
+
 // BackupReport is what a change of a backup has found.
 type BackupReport struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1693,7 +2051,7 @@ type BackupReport struct {
 
 func (x *BackupReport) Reset() {
 	*x = BackupReport{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[17]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1705,7 +2063,7 @@ func (x *BackupReport) String() string {
 func (*BackupReport) ProtoMessage() {}
 
 func (x *BackupReport) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[17]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1718,7 +2076,7 @@ func (x *BackupReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupReport.ProtoReflect.Descriptor instead.
 func (*BackupReport) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{17}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *BackupReport) GetNewest() *SnapshotInfo {
@@ -1759,7 +2117,7 @@ type BackupProblem struct {
 
 func (x *BackupProblem) Reset() {
 	*x = BackupProblem{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[18]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1771,7 +2129,7 @@ func (x *BackupProblem) String() string {
 func (*BackupProblem) ProtoMessage() {}
 
 func (x *BackupProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[18]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1784,7 +2142,7 @@ func (x *BackupProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupProblem.ProtoReflect.Descriptor instead.
 func (*BackupProblem) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{18}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *BackupProblem) GetKind() BackupProblemKind {
@@ -1815,38 +2173,50 @@ func (x *BackupProblem) GetDetail() string {
 	return ""
 }
 
-// OldVersion is a content that a path no longer has.
-type OldVersion struct {
+// SnapshotFile is a file, link or directory of a snapshot.
+type SnapshotFile struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Below the root.
+	// Below the root; empty for the directory itself.
 	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
-	// Its size.
+	// The size of a file.
 	Bytes uint64 `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	// Its time of the last change.
 	Mtime *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=mtime,proto3" json:"mtime,omitempty"`
-	// Required: the time of the first snapshot without it.
-	RetiredAt *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=retired_at,json=retiredAt,proto3" json:"retired_at,omitempty"`
-	// No other version took its place.
-	Deleted       bool `protobuf:"varint,5,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	// A time that selects a record which has it.
+	AsOf *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=as_of,json=asOf,proto3" json:"as_of,omitempty"`
+	// Of a version that is not the newest: such a time just before it went.
+	Until *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=until,proto3" json:"until,omitempty"`
+	// It is a directory.
+	Directory bool `protobuf:"varint,6,opt,name=directory,proto3" json:"directory,omitempty"`
+	// Of a symbolic link.
+	LinkText string `protobuf:"bytes,7,opt,name=link_text,json=linkText,proto3" json:"link_text,omitempty"`
+	// Of a file.
+	Sha256 string `protobuf:"bytes,8,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	// Between the two snapshots; for a version or a match, what happened to it later.
+	Change FileChange `protobuf:"varint,9,opt,name=change,proto3,enum=archive_control.v1.FileChange" json:"change,omitempty"`
+	// The earlier path.
+	RenamedFrom string `protobuf:"bytes,10,opt,name=renamed_from,json=renamedFrom,proto3" json:"renamed_from,omitempty"`
+	// For FILES: only the backup has it.
+	Evicted       bool `protobuf:"varint,11,opt,name=evicted,proto3" json:"evicted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *OldVersion) Reset() {
-	*x = OldVersion{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[19]
+func (x *SnapshotFile) Reset() {
+	*x = SnapshotFile{}
+	mi := &file_archive_control_v1_backup_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *OldVersion) String() string {
+func (x *SnapshotFile) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*OldVersion) ProtoMessage() {}
+func (*SnapshotFile) ProtoMessage() {}
 
-func (x *OldVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[19]
+func (x *SnapshotFile) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_backup_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1857,42 +2227,84 @@ func (x *OldVersion) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use OldVersion.ProtoReflect.Descriptor instead.
-func (*OldVersion) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{19}
+// Deprecated: Use SnapshotFile.ProtoReflect.Descriptor instead.
+func (*SnapshotFile) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{21}
 }
 
-func (x *OldVersion) GetPath() string {
+func (x *SnapshotFile) GetPath() string {
 	if x != nil {
 		return x.Path
 	}
 	return ""
 }
 
-func (x *OldVersion) GetBytes() uint64 {
+func (x *SnapshotFile) GetBytes() uint64 {
 	if x != nil {
 		return x.Bytes
 	}
 	return 0
 }
 
-func (x *OldVersion) GetMtime() *timestamppb.Timestamp {
+func (x *SnapshotFile) GetMtime() *timestamppb.Timestamp {
 	if x != nil {
 		return x.Mtime
 	}
 	return nil
 }
 
-func (x *OldVersion) GetRetiredAt() *timestamppb.Timestamp {
+func (x *SnapshotFile) GetAsOf() *timestamppb.Timestamp {
 	if x != nil {
-		return x.RetiredAt
+		return x.AsOf
 	}
 	return nil
 }
 
-func (x *OldVersion) GetDeleted() bool {
+func (x *SnapshotFile) GetUntil() *timestamppb.Timestamp {
 	if x != nil {
-		return x.Deleted
+		return x.Until
+	}
+	return nil
+}
+
+func (x *SnapshotFile) GetDirectory() bool {
+	if x != nil {
+		return x.Directory
+	}
+	return false
+}
+
+func (x *SnapshotFile) GetLinkText() string {
+	if x != nil {
+		return x.LinkText
+	}
+	return ""
+}
+
+func (x *SnapshotFile) GetSha256() string {
+	if x != nil {
+		return x.Sha256
+	}
+	return ""
+}
+
+func (x *SnapshotFile) GetChange() FileChange {
+	if x != nil {
+		return x.Change
+	}
+	return FileChange_FILE_CHANGE_UNSPECIFIED
+}
+
+func (x *SnapshotFile) GetRenamedFrom() string {
+	if x != nil {
+		return x.RenamedFrom
+	}
+	return ""
+}
+
+func (x *SnapshotFile) GetEvicted() bool {
+	if x != nil {
+		return x.Evicted
 	}
 	return false
 }
@@ -1922,7 +2334,7 @@ type RestoreFiles struct {
 
 func (x *RestoreFiles) Reset() {
 	*x = RestoreFiles{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[20]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1934,7 +2346,7 @@ func (x *RestoreFiles) String() string {
 func (*RestoreFiles) ProtoMessage() {}
 
 func (x *RestoreFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[20]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1947,7 +2359,7 @@ func (x *RestoreFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreFiles.ProtoReflect.Descriptor instead.
 func (*RestoreFiles) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{20}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RestoreFiles) GetRestoreId() string {
@@ -2029,7 +2441,7 @@ type RestoreReport struct {
 
 func (x *RestoreReport) Reset() {
 	*x = RestoreReport{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[21]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2041,7 +2453,7 @@ func (x *RestoreReport) String() string {
 func (*RestoreReport) ProtoMessage() {}
 
 func (x *RestoreReport) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[21]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2054,7 +2466,7 @@ func (x *RestoreReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreReport.ProtoReflect.Descriptor instead.
 func (*RestoreReport) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{21}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RestoreReport) GetAdded() uint64 {
@@ -2123,7 +2535,7 @@ type RestoreChange struct {
 
 func (x *RestoreChange) Reset() {
 	*x = RestoreChange{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[22]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2135,7 +2547,7 @@ func (x *RestoreChange) String() string {
 func (*RestoreChange) ProtoMessage() {}
 
 func (x *RestoreChange) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[22]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2148,7 +2560,7 @@ func (x *RestoreChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreChange.ProtoReflect.Descriptor instead.
 func (*RestoreChange) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{22}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RestoreChange) GetPath() string {
@@ -2194,7 +2606,7 @@ type MigrateRoot struct {
 
 func (x *MigrateRoot) Reset() {
 	*x = MigrateRoot{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[23]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2206,7 +2618,7 @@ func (x *MigrateRoot) String() string {
 func (*MigrateRoot) ProtoMessage() {}
 
 func (x *MigrateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[23]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2219,7 +2631,7 @@ func (x *MigrateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrateRoot.ProtoReflect.Descriptor instead.
 func (*MigrateRoot) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{23}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *MigrateRoot) GetFacts() []byte {
@@ -2247,7 +2659,7 @@ var File_archive_control_v1_backup_proto protoreflect.FileDescriptor
 
 const file_archive_control_v1_backup_proto_rawDesc = "" +
 	"\n" +
-	"\x1farchive_control/v1/backup.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/errors.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xb7\x05\n" +
+	"\x1farchive_control/v1/backup.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/errors.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x93\x06\n" +
 	"\rBackupRequest\x12\x17\n" +
 	"\acall_id\x18\x01 \x01(\tR\x06callId\x12\x17\n" +
 	"\aroot_id\x18\x02 \x01(\tR\x06rootId\x12\x12\n" +
@@ -2260,9 +2672,12 @@ const file_archive_control_v1_backup_proto_rawDesc = "" +
 	"\x05scrub\x18\x15 \x01(\v2\x1f.archive_control.v1.ScrubBackupH\x00R\x05scrub\x127\n" +
 	"\x05query\x18\x16 \x01(\v2\x1f.archive_control.v1.BackupQueryH\x00R\x05query\x12<\n" +
 	"\arestore\x18\x17 \x01(\v2 .archive_control.v1.RestoreFilesH\x00R\arestore\x12;\n" +
-	"\amigrate\x18\x18 \x01(\v2\x1f.archive_control.v1.MigrateRootH\x00R\amigrate\x127\n" +
+	"\amigrate\x18\x18 \x01(\v2\x1f.archive_control.v1.MigrateRootH\x00R\amigrate\x129\n" +
+	"\x05fetch\x18\x19 \x01(\v2!.archive_control.v1.FetchContentsH\x00R\x05fetch\x12\x1f\n" +
+	"\n" +
+	"fetch_more\x18\x1a \x01(\tH\x00R\tfetchMore\x127\n" +
 	"\x06before\x18\x1e \x01(\v2\x1d.archive_control.v1.RunBeforeH\x00R\x06beforeB\v\n" +
-	"\toperationJ\x06\b\x84\a\x10\xe8\a\"\xae\x05\n" +
+	"\toperationJ\x06\b\x84\a\x10\xe8\a\"\x8e\x06\n" +
 	"\x0eBackupResponse\x12\x17\n" +
 	"\acall_id\x18\x01 \x01(\tR\x06callId\x125\n" +
 	"\x05error\x18\x02 \x01(\v2\x1f.archive_control.v1.ErrorDetailR\x05error\x12!\n" +
@@ -2270,8 +2685,8 @@ const file_archive_control_v1_backup_proto_rawDesc = "" +
 	"\x06report\x18\x04 \x01(\v2 .archive_control.v1.BackupReportR\x06report\x12:\n" +
 	"\abackups\x18\x05 \x03(\v2 .archive_control.v1.StoredBackupR\abackups\x12.\n" +
 	"\x13unmigrated_root_ids\x18\x06 \x03(\tR\x11unmigratedRootIds\x12>\n" +
-	"\tsnapshots\x18\a \x03(\v2 .archive_control.v1.SnapshotInfoR\tsnapshots\x12:\n" +
-	"\bversions\x18\b \x03(\v2\x1e.archive_control.v1.OldVersionR\bversions\x12\x14\n" +
+	"\tsnapshots\x18\a \x03(\v2 .archive_control.v1.SnapshotInfoR\tsnapshots\x126\n" +
+	"\x05files\x18\b \x03(\v2 .archive_control.v1.SnapshotFileR\x05files\x12\x14\n" +
 	"\x05total\x18\t \x01(\x04R\x05total\x12\x1f\n" +
 	"\vtotal_bytes\x18\n" +
 	" \x01(\x04R\n" +
@@ -2279,7 +2694,10 @@ const file_archive_control_v1_backup_proto_rawDesc = "" +
 	"\arestore\x18\v \x01(\v2!.archive_control.v1.RestoreReportR\arestore\x12)\n" +
 	"\x10snapshots_sha256\x18\f \x01(\tR\x0fsnapshotsSha256\x12\x12\n" +
 	"\x04path\x18\r \x01(\tR\x04path\x12%\n" +
-	"\x0eearlier_sha256\x18\x0e \x01(\tR\rearlierSha256\x12%\n" +
+	"\x0eearlier_sha256\x18\x0e \x01(\tR\rearlierSha256\x124\n" +
+	"\x04file\x18\x14 \x01(\v2 .archive_control.v1.SnapshotFileR\x04file\x12\x18\n" +
+	"\awarning\x18\x15 \x01(\tR\awarning\x12\x12\n" +
+	"\x04data\x18\x16 \x01(\fR\x04data\x12%\n" +
 	"\x0ebefore_failure\x18\x1e \x01(\tR\rbeforeFailureJ\x06\b\x84\a\x10\xe8\a\"\x13\n" +
 	"\tRunBeforeJ\x06\b\x84\a\x10\xe8\a\"\xa8\x01\n" +
 	"\vBackupScope\x12\x14\n" +
@@ -2334,16 +2752,27 @@ const file_archive_control_v1_backup_proto_rawDesc = "" +
 	"\vScrubBackup\x12\x16\n" +
 	"\x06repair\x18\x01 \x01(\bR\x06repair\x12:\n" +
 	"\aorigins\x18\x02 \x03(\v2 .archive_control.v1.BackupOriginR\aorigins\x121\n" +
-	"\x04part\x18\x03 \x01(\v2\x1d.archive_control.v1.ScrubPartR\x04partJ\x06\b\x84\a\x10\xe8\a\"\xa9\x01\n" +
+	"\x04part\x18\x03 \x01(\v2\x1d.archive_control.v1.ScrubPartR\x04partJ\x06\b\x84\a\x10\xe8\a\"\xa8\x02\n" +
 	"\vBackupQuery\x125\n" +
 	"\x05topic\x18\x01 \x01(\x0e2\x1f.archive_control.v1.BackupTopicR\x05topic\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12/\n" +
 	"\x05as_of\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x04asOf\x12\x16\n" +
-	"\x06offset\x18\x04 \x01(\x04R\x06offsetJ\x06\b\x84\a\x10\xe8\a\"}\n" +
+	"\x06offset\x18\x04 \x01(\x04R\x06offset\x12\x14\n" +
+	"\x05limit\x18\x05 \x01(\x04R\x05limit\x120\n" +
+	"\x05since\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x14\n" +
+	"\x05words\x18\a \x01(\tR\x05words\x12\x1f\n" +
+	"\vwith_newest\x18\b \x01(\bR\n" +
+	"withNewestJ\x06\b\x84\a\x10\xe8\a\"\xcf\x01\n" +
+	"\rFetchContents\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12/\n" +
+	"\x05as_of\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04asOf\x12!\n" +
+	"\fpages_sha256\x18\x03 \x03(\tR\vpagesSha256\x126\n" +
+	"\x05files\x18\x04 \x03(\v2 .archive_control.v1.SnapshotFileR\x05files\x12\x16\n" +
+	"\x06verify\x18\x05 \x01(\bR\x06verifyJ\x06\b\x84\a\x10\xe8\a\"}\n" +
 	"\fStoredBackup\x12\x17\n" +
 	"\aroot_id\x18\x01 \x01(\tR\x06rootId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x128\n" +
-	"\x06source\x18\x03 \x01(\v2 .archive_control.v1.BackupSourceR\x06sourceJ\x06\b\x84\a\x10\xe8\a\"\xe9\x01\n" +
+	"\x06source\x18\x03 \x01(\v2 .archive_control.v1.BackupSourceR\x06sourceJ\x06\b\x84\a\x10\xe8\a\"\x8b\x03\n" +
 	"\fSnapshotInfo\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x125\n" +
 	"\btaken_at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\atakenAt\x12\x14\n" +
@@ -2353,7 +2782,16 @@ const file_archive_control_v1_backup_proto_rawDesc = "" +
 	"\vtree_sha256\x18\x06 \x01(\tR\n" +
 	"treeSha256\x12\x1d\n" +
 	"\n" +
-	"lost_files\x18\a \x01(\x04R\tlostFilesJ\x06\b\x84\a\x10\xe8\a\"\xa3\x01\n" +
+	"lost_files\x18\a \x01(\x04R\tlostFiles\x12/\n" +
+	"\x05as_of\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\x04asOf\x12\x1b\n" +
+	"\tis_pinned\x18\x15 \x01(\bR\bisPinned\x12\x16\n" +
+	"\x06unread\x18\x16 \x01(\x04R\x06unread\x12:\n" +
+	"\achanges\x18\x17 \x01(\v2 .archive_control.v1.ChangeCountsR\achangesJ\x06\b\x84\a\x10\xe8\a\"z\n" +
+	"\fChangeCounts\x12\x14\n" +
+	"\x05added\x18\x01 \x01(\x04R\x05added\x12\x18\n" +
+	"\achanged\x18\x02 \x01(\x04R\achanged\x12\x18\n" +
+	"\aremoved\x18\x03 \x01(\x04R\aremoved\x12\x18\n" +
+	"\arenamed\x18\x04 \x01(\x04R\arenamedJ\x06\b\x84\a\x10\xe8\a\"\xa3\x01\n" +
 	"\fBackupReport\x128\n" +
 	"\x06newest\x18\x01 \x01(\v2 .archive_control.v1.SnapshotInfoR\x06newest\x12=\n" +
 	"\bproblems\x18\x02 \x03(\v2!.archive_control.v1.BackupProblemR\bproblems\x12\x12\n" +
@@ -2362,15 +2800,20 @@ const file_archive_control_v1_backup_proto_rawDesc = "" +
 	"\x04kind\x18\x01 \x01(\x0e2%.archive_control.v1.BackupProblemKindR\x04kind\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x04R\x05count\x12\x14\n" +
 	"\x05paths\x18\x03 \x03(\tR\x05paths\x12\x16\n" +
-	"\x06detail\x18\x04 \x01(\tR\x06detailJ\x06\b\x84\a\x10\xe8\a\"\xc5\x01\n" +
-	"\n" +
-	"OldVersion\x12\x12\n" +
+	"\x06detail\x18\x04 \x01(\tR\x06detailJ\x06\b\x84\a\x10\xe8\a\"\x9d\x03\n" +
+	"\fSnapshotFile\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x120\n" +
-	"\x05mtime\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05mtime\x129\n" +
-	"\n" +
-	"retired_at\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\tretiredAt\x12\x18\n" +
-	"\adeleted\x18\x05 \x01(\bR\adeletedJ\x06\b\x84\a\x10\xe8\a\"\xba\x02\n" +
+	"\x05mtime\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05mtime\x12/\n" +
+	"\x05as_of\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x04asOf\x120\n" +
+	"\x05until\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x1c\n" +
+	"\tdirectory\x18\x06 \x01(\bR\tdirectory\x12\x1b\n" +
+	"\tlink_text\x18\a \x01(\tR\blinkText\x12\x16\n" +
+	"\x06sha256\x18\b \x01(\tR\x06sha256\x126\n" +
+	"\x06change\x18\t \x01(\x0e2\x1e.archive_control.v1.FileChangeR\x06change\x12!\n" +
+	"\frenamed_from\x18\n" +
+	" \x01(\tR\vrenamedFrom\x12\x18\n" +
+	"\aevicted\x18\v \x01(\bR\aevictedJ\x06\b\x84\a\x10\xe8\a\"\xba\x02\n" +
 	"\fRestoreFiles\x12\x1d\n" +
 	"\n" +
 	"restore_id\x18\x01 \x01(\tR\trestoreId\x123\n" +
@@ -2397,13 +2840,17 @@ const file_archive_control_v1_backup_proto_rawDesc = "" +
 	"\vMigrateRoot\x12\x14\n" +
 	"\x05facts\x18\x01 \x01(\fR\x05facts\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x12\n" +
-	"\x04last\x18\x03 \x01(\bR\x04lastJ\x06\b\x84\a\x10\xe8\a*\x93\x01\n" +
+	"\x04last\x18\x03 \x01(\bR\x04lastJ\x06\b\x84\a\x10\xe8\a*\xf4\x01\n" +
 	"\vBackupTopic\x12\x1c\n" +
 	"\x18BACKUP_TOPIC_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14BACKUP_TOPIC_BACKUPS\x10\x01\x12\x1a\n" +
 	"\x16BACKUP_TOPIC_SNAPSHOTS\x10\x02\x12\x15\n" +
 	"\x11BACKUP_TOPIC_PATH\x10\x03\x12\x19\n" +
-	"\x15BACKUP_TOPIC_VERSIONS\x10\x04*\xac\x04\n" +
+	"\x15BACKUP_TOPIC_VERSIONS\x10\x04\x12\x14\n" +
+	"\x10BACKUP_TOPIC_LOG\x10\x05\x12\x16\n" +
+	"\x12BACKUP_TOPIC_FILES\x10\x06\x12\x18\n" +
+	"\x14BACKUP_TOPIC_CHANGES\x10\a\x12\x17\n" +
+	"\x13BACKUP_TOPIC_SEARCH\x10\b*\xac\x04\n" +
 	"\x11BackupProblemKind\x12#\n" +
 	"\x1fBACKUP_PROBLEM_KIND_UNSPECIFIED\x10\x00\x12\"\n" +
 	"\x1eBACKUP_PROBLEM_KIND_UNREADABLE\x10\x01\x12\x1c\n" +
@@ -2420,7 +2867,14 @@ const file_archive_control_v1_backup_proto_rawDesc = "" +
 	"\x1dBACKUP_PROBLEM_KIND_SET_ASIDE\x10\v\x12\x1f\n" +
 	"\x1bBACKUP_PROBLEM_KIND_CORRUPT\x10\f\x12)\n" +
 	"%BACKUP_PROBLEM_KIND_CORRUPT_AT_SOURCE\x10\r\x12$\n" +
-	" BACKUP_PROBLEM_KIND_OUTWARD_LINK\x10\x0e*t\n" +
+	" BACKUP_PROBLEM_KIND_OUTWARD_LINK\x10\x0e*\x8b\x01\n" +
+	"\n" +
+	"FileChange\x12\x1b\n" +
+	"\x17FILE_CHANGE_UNSPECIFIED\x10\x00\x12\x15\n" +
+	"\x11FILE_CHANGE_ADDED\x10\x01\x12\x17\n" +
+	"\x13FILE_CHANGE_CHANGED\x10\x02\x12\x17\n" +
+	"\x13FILE_CHANGE_REMOVED\x10\x03\x12\x17\n" +
+	"\x13FILE_CHANGE_RENAMED\x10\x04*t\n" +
 	"\vRestoreStep\x12\x1c\n" +
 	"\x18RESTORE_STEP_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14RESTORE_STEP_PREVIEW\x10\x01\x12\x16\n" +
@@ -2439,87 +2893,99 @@ func file_archive_control_v1_backup_proto_rawDescGZIP() []byte {
 	return file_archive_control_v1_backup_proto_rawDescData
 }
 
-var file_archive_control_v1_backup_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_archive_control_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_archive_control_v1_backup_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_archive_control_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_archive_control_v1_backup_proto_goTypes = []any{
 	(BackupTopic)(0),              // 0: archive_control.v1.BackupTopic
 	(BackupProblemKind)(0),        // 1: archive_control.v1.BackupProblemKind
-	(RestoreStep)(0),              // 2: archive_control.v1.RestoreStep
-	(*BackupRequest)(nil),         // 3: archive_control.v1.BackupRequest
-	(*BackupResponse)(nil),        // 4: archive_control.v1.BackupResponse
-	(*RunBefore)(nil),             // 5: archive_control.v1.RunBefore
-	(*BackupScope)(nil),           // 6: archive_control.v1.BackupScope
-	(*BackupSource)(nil),          // 7: archive_control.v1.BackupSource
-	(*BackupOrigin)(nil),          // 8: archive_control.v1.BackupOrigin
-	(*ScanSource)(nil),            // 9: archive_control.v1.ScanSource
-	(*OfferBackup)(nil),           // 10: archive_control.v1.OfferBackup
-	(*TakeSnapshot)(nil),          // 11: archive_control.v1.TakeSnapshot
-	(*EvictedFiles)(nil),          // 12: archive_control.v1.EvictedFiles
-	(*ApproveSnapshot)(nil),       // 13: archive_control.v1.ApproveSnapshot
-	(*ExpireSnapshots)(nil),       // 14: archive_control.v1.ExpireSnapshots
-	(*ScrubPart)(nil),             // 15: archive_control.v1.ScrubPart
-	(*ScrubBackup)(nil),           // 16: archive_control.v1.ScrubBackup
-	(*BackupQuery)(nil),           // 17: archive_control.v1.BackupQuery
-	(*StoredBackup)(nil),          // 18: archive_control.v1.StoredBackup
-	(*SnapshotInfo)(nil),          // 19: archive_control.v1.SnapshotInfo
-	(*BackupReport)(nil),          // 20: archive_control.v1.BackupReport
-	(*BackupProblem)(nil),         // 21: archive_control.v1.BackupProblem
-	(*OldVersion)(nil),            // 22: archive_control.v1.OldVersion
-	(*RestoreFiles)(nil),          // 23: archive_control.v1.RestoreFiles
-	(*RestoreReport)(nil),         // 24: archive_control.v1.RestoreReport
-	(*RestoreChange)(nil),         // 25: archive_control.v1.RestoreChange
-	(*MigrateRoot)(nil),           // 26: archive_control.v1.MigrateRoot
-	(*ErrorDetail)(nil),           // 27: archive_control.v1.ErrorDetail
-	(*durationpb.Duration)(nil),   // 28: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 29: google.protobuf.Timestamp
+	(FileChange)(0),               // 2: archive_control.v1.FileChange
+	(RestoreStep)(0),              // 3: archive_control.v1.RestoreStep
+	(*BackupRequest)(nil),         // 4: archive_control.v1.BackupRequest
+	(*BackupResponse)(nil),        // 5: archive_control.v1.BackupResponse
+	(*RunBefore)(nil),             // 6: archive_control.v1.RunBefore
+	(*BackupScope)(nil),           // 7: archive_control.v1.BackupScope
+	(*BackupSource)(nil),          // 8: archive_control.v1.BackupSource
+	(*BackupOrigin)(nil),          // 9: archive_control.v1.BackupOrigin
+	(*ScanSource)(nil),            // 10: archive_control.v1.ScanSource
+	(*OfferBackup)(nil),           // 11: archive_control.v1.OfferBackup
+	(*TakeSnapshot)(nil),          // 12: archive_control.v1.TakeSnapshot
+	(*EvictedFiles)(nil),          // 13: archive_control.v1.EvictedFiles
+	(*ApproveSnapshot)(nil),       // 14: archive_control.v1.ApproveSnapshot
+	(*ExpireSnapshots)(nil),       // 15: archive_control.v1.ExpireSnapshots
+	(*ScrubPart)(nil),             // 16: archive_control.v1.ScrubPart
+	(*ScrubBackup)(nil),           // 17: archive_control.v1.ScrubBackup
+	(*BackupQuery)(nil),           // 18: archive_control.v1.BackupQuery
+	(*FetchContents)(nil),         // 19: archive_control.v1.FetchContents
+	(*StoredBackup)(nil),          // 20: archive_control.v1.StoredBackup
+	(*SnapshotInfo)(nil),          // 21: archive_control.v1.SnapshotInfo
+	(*ChangeCounts)(nil),          // 22: archive_control.v1.ChangeCounts
+	(*BackupReport)(nil),          // 23: archive_control.v1.BackupReport
+	(*BackupProblem)(nil),         // 24: archive_control.v1.BackupProblem
+	(*SnapshotFile)(nil),          // 25: archive_control.v1.SnapshotFile
+	(*RestoreFiles)(nil),          // 26: archive_control.v1.RestoreFiles
+	(*RestoreReport)(nil),         // 27: archive_control.v1.RestoreReport
+	(*RestoreChange)(nil),         // 28: archive_control.v1.RestoreChange
+	(*MigrateRoot)(nil),           // 29: archive_control.v1.MigrateRoot
+	(*ErrorDetail)(nil),           // 30: archive_control.v1.ErrorDetail
+	(*durationpb.Duration)(nil),   // 31: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 32: google.protobuf.Timestamp
 }
 var file_archive_control_v1_backup_proto_depIdxs = []int32{
-	9,  // 0: archive_control.v1.BackupRequest.scan:type_name -> archive_control.v1.ScanSource
-	10, // 1: archive_control.v1.BackupRequest.offer:type_name -> archive_control.v1.OfferBackup
-	11, // 2: archive_control.v1.BackupRequest.take:type_name -> archive_control.v1.TakeSnapshot
-	13, // 3: archive_control.v1.BackupRequest.approve:type_name -> archive_control.v1.ApproveSnapshot
-	14, // 4: archive_control.v1.BackupRequest.expire:type_name -> archive_control.v1.ExpireSnapshots
-	16, // 5: archive_control.v1.BackupRequest.scrub:type_name -> archive_control.v1.ScrubBackup
-	17, // 6: archive_control.v1.BackupRequest.query:type_name -> archive_control.v1.BackupQuery
-	23, // 7: archive_control.v1.BackupRequest.restore:type_name -> archive_control.v1.RestoreFiles
-	26, // 8: archive_control.v1.BackupRequest.migrate:type_name -> archive_control.v1.MigrateRoot
-	5,  // 9: archive_control.v1.BackupRequest.before:type_name -> archive_control.v1.RunBefore
-	27, // 10: archive_control.v1.BackupResponse.error:type_name -> archive_control.v1.ErrorDetail
-	20, // 11: archive_control.v1.BackupResponse.report:type_name -> archive_control.v1.BackupReport
-	18, // 12: archive_control.v1.BackupResponse.backups:type_name -> archive_control.v1.StoredBackup
-	19, // 13: archive_control.v1.BackupResponse.snapshots:type_name -> archive_control.v1.SnapshotInfo
-	22, // 14: archive_control.v1.BackupResponse.versions:type_name -> archive_control.v1.OldVersion
-	24, // 15: archive_control.v1.BackupResponse.restore:type_name -> archive_control.v1.RestoreReport
-	6,  // 16: archive_control.v1.ScanSource.scope:type_name -> archive_control.v1.BackupScope
-	15, // 17: archive_control.v1.ScanSource.scrub:type_name -> archive_control.v1.ScrubPart
-	19, // 18: archive_control.v1.OfferBackup.snapshot:type_name -> archive_control.v1.SnapshotInfo
-	8,  // 19: archive_control.v1.TakeSnapshot.origin:type_name -> archive_control.v1.BackupOrigin
-	7,  // 20: archive_control.v1.TakeSnapshot.source:type_name -> archive_control.v1.BackupSource
-	6,  // 21: archive_control.v1.TakeSnapshot.scope:type_name -> archive_control.v1.BackupScope
-	12, // 22: archive_control.v1.TakeSnapshot.evicted:type_name -> archive_control.v1.EvictedFiles
-	28, // 23: archive_control.v1.ExpireSnapshots.keep_versions:type_name -> google.protobuf.Duration
-	28, // 24: archive_control.v1.ExpireSnapshots.keep_deleted:type_name -> google.protobuf.Duration
-	8,  // 25: archive_control.v1.ScrubBackup.origins:type_name -> archive_control.v1.BackupOrigin
-	15, // 26: archive_control.v1.ScrubBackup.part:type_name -> archive_control.v1.ScrubPart
-	0,  // 27: archive_control.v1.BackupQuery.topic:type_name -> archive_control.v1.BackupTopic
-	29, // 28: archive_control.v1.BackupQuery.as_of:type_name -> google.protobuf.Timestamp
-	7,  // 29: archive_control.v1.StoredBackup.source:type_name -> archive_control.v1.BackupSource
-	29, // 30: archive_control.v1.SnapshotInfo.taken_at:type_name -> google.protobuf.Timestamp
-	19, // 31: archive_control.v1.BackupReport.newest:type_name -> archive_control.v1.SnapshotInfo
-	21, // 32: archive_control.v1.BackupReport.problems:type_name -> archive_control.v1.BackupProblem
-	1,  // 33: archive_control.v1.BackupProblem.kind:type_name -> archive_control.v1.BackupProblemKind
-	29, // 34: archive_control.v1.OldVersion.mtime:type_name -> google.protobuf.Timestamp
-	29, // 35: archive_control.v1.OldVersion.retired_at:type_name -> google.protobuf.Timestamp
-	2,  // 36: archive_control.v1.RestoreFiles.step:type_name -> archive_control.v1.RestoreStep
-	8,  // 37: archive_control.v1.RestoreFiles.origin:type_name -> archive_control.v1.BackupOrigin
-	6,  // 38: archive_control.v1.RestoreFiles.scope:type_name -> archive_control.v1.BackupScope
-	25, // 39: archive_control.v1.RestoreReport.changes:type_name -> archive_control.v1.RestoreChange
-	21, // 40: archive_control.v1.RestoreReport.problems:type_name -> archive_control.v1.BackupProblem
-	41, // [41:41] is the sub-list for method output_type
-	41, // [41:41] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	10, // 0: archive_control.v1.BackupRequest.scan:type_name -> archive_control.v1.ScanSource
+	11, // 1: archive_control.v1.BackupRequest.offer:type_name -> archive_control.v1.OfferBackup
+	12, // 2: archive_control.v1.BackupRequest.take:type_name -> archive_control.v1.TakeSnapshot
+	14, // 3: archive_control.v1.BackupRequest.approve:type_name -> archive_control.v1.ApproveSnapshot
+	15, // 4: archive_control.v1.BackupRequest.expire:type_name -> archive_control.v1.ExpireSnapshots
+	17, // 5: archive_control.v1.BackupRequest.scrub:type_name -> archive_control.v1.ScrubBackup
+	18, // 6: archive_control.v1.BackupRequest.query:type_name -> archive_control.v1.BackupQuery
+	26, // 7: archive_control.v1.BackupRequest.restore:type_name -> archive_control.v1.RestoreFiles
+	29, // 8: archive_control.v1.BackupRequest.migrate:type_name -> archive_control.v1.MigrateRoot
+	19, // 9: archive_control.v1.BackupRequest.fetch:type_name -> archive_control.v1.FetchContents
+	6,  // 10: archive_control.v1.BackupRequest.before:type_name -> archive_control.v1.RunBefore
+	30, // 11: archive_control.v1.BackupResponse.error:type_name -> archive_control.v1.ErrorDetail
+	23, // 12: archive_control.v1.BackupResponse.report:type_name -> archive_control.v1.BackupReport
+	20, // 13: archive_control.v1.BackupResponse.backups:type_name -> archive_control.v1.StoredBackup
+	21, // 14: archive_control.v1.BackupResponse.snapshots:type_name -> archive_control.v1.SnapshotInfo
+	25, // 15: archive_control.v1.BackupResponse.files:type_name -> archive_control.v1.SnapshotFile
+	27, // 16: archive_control.v1.BackupResponse.restore:type_name -> archive_control.v1.RestoreReport
+	25, // 17: archive_control.v1.BackupResponse.file:type_name -> archive_control.v1.SnapshotFile
+	7,  // 18: archive_control.v1.ScanSource.scope:type_name -> archive_control.v1.BackupScope
+	16, // 19: archive_control.v1.ScanSource.scrub:type_name -> archive_control.v1.ScrubPart
+	21, // 20: archive_control.v1.OfferBackup.snapshot:type_name -> archive_control.v1.SnapshotInfo
+	9,  // 21: archive_control.v1.TakeSnapshot.origin:type_name -> archive_control.v1.BackupOrigin
+	8,  // 22: archive_control.v1.TakeSnapshot.source:type_name -> archive_control.v1.BackupSource
+	7,  // 23: archive_control.v1.TakeSnapshot.scope:type_name -> archive_control.v1.BackupScope
+	13, // 24: archive_control.v1.TakeSnapshot.evicted:type_name -> archive_control.v1.EvictedFiles
+	31, // 25: archive_control.v1.ExpireSnapshots.keep_versions:type_name -> google.protobuf.Duration
+	31, // 26: archive_control.v1.ExpireSnapshots.keep_deleted:type_name -> google.protobuf.Duration
+	9,  // 27: archive_control.v1.ScrubBackup.origins:type_name -> archive_control.v1.BackupOrigin
+	16, // 28: archive_control.v1.ScrubBackup.part:type_name -> archive_control.v1.ScrubPart
+	0,  // 29: archive_control.v1.BackupQuery.topic:type_name -> archive_control.v1.BackupTopic
+	32, // 30: archive_control.v1.BackupQuery.as_of:type_name -> google.protobuf.Timestamp
+	32, // 31: archive_control.v1.BackupQuery.since:type_name -> google.protobuf.Timestamp
+	32, // 32: archive_control.v1.FetchContents.as_of:type_name -> google.protobuf.Timestamp
+	25, // 33: archive_control.v1.FetchContents.files:type_name -> archive_control.v1.SnapshotFile
+	8,  // 34: archive_control.v1.StoredBackup.source:type_name -> archive_control.v1.BackupSource
+	32, // 35: archive_control.v1.SnapshotInfo.taken_at:type_name -> google.protobuf.Timestamp
+	32, // 36: archive_control.v1.SnapshotInfo.as_of:type_name -> google.protobuf.Timestamp
+	22, // 37: archive_control.v1.SnapshotInfo.changes:type_name -> archive_control.v1.ChangeCounts
+	21, // 38: archive_control.v1.BackupReport.newest:type_name -> archive_control.v1.SnapshotInfo
+	24, // 39: archive_control.v1.BackupReport.problems:type_name -> archive_control.v1.BackupProblem
+	1,  // 40: archive_control.v1.BackupProblem.kind:type_name -> archive_control.v1.BackupProblemKind
+	32, // 41: archive_control.v1.SnapshotFile.mtime:type_name -> google.protobuf.Timestamp
+	32, // 42: archive_control.v1.SnapshotFile.as_of:type_name -> google.protobuf.Timestamp
+	32, // 43: archive_control.v1.SnapshotFile.until:type_name -> google.protobuf.Timestamp
+	2,  // 44: archive_control.v1.SnapshotFile.change:type_name -> archive_control.v1.FileChange
+	3,  // 45: archive_control.v1.RestoreFiles.step:type_name -> archive_control.v1.RestoreStep
+	9,  // 46: archive_control.v1.RestoreFiles.origin:type_name -> archive_control.v1.BackupOrigin
+	7,  // 47: archive_control.v1.RestoreFiles.scope:type_name -> archive_control.v1.BackupScope
+	28, // 48: archive_control.v1.RestoreReport.changes:type_name -> archive_control.v1.RestoreChange
+	24, // 49: archive_control.v1.RestoreReport.problems:type_name -> archive_control.v1.BackupProblem
+	50, // [50:50] is the sub-list for method output_type
+	50, // [50:50] is the sub-list for method input_type
+	50, // [50:50] is the sub-list for extension type_name
+	50, // [50:50] is the sub-list for extension extendee
+	0,  // [0:50] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_backup_proto_init() }
@@ -2538,6 +3004,8 @@ func file_archive_control_v1_backup_proto_init() {
 		(*BackupRequest_Query)(nil),
 		(*BackupRequest_Restore)(nil),
 		(*BackupRequest_Migrate)(nil),
+		(*BackupRequest_Fetch)(nil),
+		(*BackupRequest_FetchMore)(nil),
 		(*BackupRequest_Before)(nil),
 	}
 	type x struct{}
@@ -2545,8 +3013,8 @@ func file_archive_control_v1_backup_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_archive_control_v1_backup_proto_rawDesc), len(file_archive_control_v1_backup_proto_rawDesc)),
-			NumEnums:      3,
-			NumMessages:   24,
+			NumEnums:      4,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -57,6 +57,7 @@ var formats = fieldTable{
 	{"/archive/folders", "to.path", "/to/%a"},
 	{"/archive/versions", "path", "%a"},
 	{"/archive/restores", "path", "%a"},
+	{"/archive/snapshots", "path", "%a"},
 	{"", "path", "{dir}/%a"},
 	{"", "scopes.0", "tasks:read"},
 	{"", "ids.0", "{unknown}"},

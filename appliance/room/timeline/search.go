@@ -8,10 +8,10 @@ import (
 	"unicode/utf8"
 
 	"github.com/google/uuid"
-	"golang.org/x/text/cases"
 	"golang.org/x/text/unicode/norm"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/appliance/room"
 	"signalbox/store"
@@ -51,7 +51,7 @@ type SearchResult struct {
 
 // Search scans the rooms whose messages the user may read. There is no index, because one would be a second copy of the text to erase.
 func (t *Timeline) Search(ctx context.Context, by room.Actor, q SearchQuery) (SearchResult, error) {
-	s := search{SearchQuery: q, scope: scopeOf(by, q.RoomNo), words: strings.Fields(fold(q.Text)), budget: t.searchBytes}
+	s := search{SearchQuery: q, scope: scopeOf(by, q.RoomNo), words: strings.Fields(input.Fold(q.Text)), budget: t.searchBytes}
 	if len(s.words) == 0 {
 		return s.out, fault.Field("q", "must not be empty")
 	}
@@ -102,7 +102,7 @@ func (s *search) scanWindow(tx store.Reader) error {
 }
 
 func (s *search) match(tx store.Reader, itemNo int64, text string) error {
-	folded := fold(text)
+	folded := input.Fold(text)
 	if slices.ContainsFunc(s.words, func(word string) bool { return !strings.Contains(folded, word) }) {
 		return nil
 	}
@@ -116,16 +116,6 @@ func (s *search) match(tx store.Reader, itemNo int64, text string) error {
 	return err
 }
 
-// fold makes texts equal that differ in case or in how their accents are encoded. The Turkish İ folds to i and a dot, which is dropped.
-func fold(text string) string {
-	for i := range len(text) {
-		if text[i] >= utf8.RuneSelf {
-			return strings.ReplaceAll(cases.Fold().String(norm.NFC.String(text)), "i\u0307", "i")
-		}
-	}
-	return strings.ToLower(text)
-}
-
 // excerpt is one line of the text around an offset into its folded form, whose length may differ.
 func excerpt(text string, offset int) string {
 	const step = 40
@@ -135,7 +125,7 @@ func excerpt(text string, offset int) string {
 		for n < 2*step && !utf8.RuneStart(text[n]) {
 			n++
 		}
-		offset -= len(fold(text[:n]))
+		offset -= len(input.Fold(text[:n]))
 		lead, text = "…", text[n:]
 	}
 	return lead + truncate.Excerpt(strings.Join(strings.Fields(text), " "), excerptLength)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -179,7 +180,7 @@ type response struct {
 }
 
 // ask sends a query to every backup that a typed path can mean. It fails with NotFound or Unavailable if none has it.
-func (s *Service) ask(ctx context.Context, c *catalog, typed string, q func() *pb.BackupQuery) (f found, err error) {
+func (s *Service) ask(ctx context.Context, c *catalog, typed string, topic pb.BackupTopic, asOf time.Time) (f found, err error) {
 	if strings.TrimSpace(typed) == "" {
 		return f, fault.Field("path", "is required")
 	}
@@ -189,8 +190,10 @@ func (s *Service) ask(ctx context.Context, c *catalog, typed string, q func() *p
 	}
 	var atThatTime *pb.ErrorDetail
 	for _, h := range candidates {
-		query := q()
-		query.Path = h.path
+		query := &pb.BackupQuery{Topic: topic, Path: h.path}
+		if !asOf.IsZero() {
+			query.AsOf = timestamppb.New(asOf)
+		}
 		var r *pb.BackupResponse
 		if err = c.failures[h.daemon.No]; !slices.ContainsFunc(c.absent, func(a held) bool { return a.backup == h.backup }) {
 			r, err = s.query(ctx, h.place, query)
@@ -220,6 +223,21 @@ func (s *Service) ask(ctx context.Context, c *catalog, typed string, q func() *p
 	return f, c.explain(typed, atThatTime, f.unasked, len(candidates) > 0 && path.IsAbs(typed))
 }
 
+// byDirectory groups the responses about a path by its full name, and returns the names in order.
+func (f *found) byDirectory() (names []string, copies map[string][]response) {
+	copies = map[string][]response{}
+	for _, r := range f.responses {
+		if name := r.fullPath(r.GetPath()); len(r.GetSnapshots()) > 0 {
+			copies[name] = append(copies[name], r)
+		}
+	}
+	return slices.Sorted(maps.Keys(copies)), copies
+}
+
+func errSeveral(typed string, names []string) error {
+	return fault.New(fault.Conflict, "%q fits several directories; name one of %s", archive.Clip(typed, 300), strings.Join(names, ", ")).At("path")
+}
+
 func (f *found) note(err error) {
 	if why := fault.Message(err); !slices.Contains(f.unasked, why) {
 		f.unasked = append(f.unasked, why)
@@ -237,7 +255,7 @@ func (c *catalog) explain(typed string, atThatTime *pb.ErrorDetail, unasked []st
 	case !oldest.IsZero():
 		return fault.New(fault.Conflict, "there is no backup of %q from that time; the oldest is of %s", name, Moment(oldest)).At("as_of")
 	case atThatTime != nil:
-		return fault.New(fault.Conflict, "%q did not exist at that time; `signalbox versions list PATH` shows its versions", name).At("as_of")
+		return fault.New(fault.Conflict, "%q did not exist at that time; `signalbox snapshots versions PATH` shows its versions", name).At("as_of")
 	case len(unasked) > 0:
 		return fault.New(fault.Unavailable, "no backup that can be reached has %q: %s", name, strings.Join(unasked, "; "))
 	case isBackedUp:

@@ -85,6 +85,7 @@ type Origin struct {
 	Backup   string    `json:"backup"`
 	Number   uint64    `json:"number"`
 	TakenAt  time.Time `json:"taken_at"`
+	AsOf     time.Time `json:"as_of"` // selects it
 	Tree     string    `json:"tree"`
 }
 

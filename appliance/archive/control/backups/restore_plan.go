@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -39,23 +38,11 @@ func (s *Service) Plan(ctx context.Context, q Request) (*Restore, error) {
 	if err != nil {
 		return nil, err
 	}
-	f, err := s.ask(ctx, c, q.Path, func() *pb.BackupQuery {
-		query := &pb.BackupQuery{Topic: pb.BackupTopic_BACKUP_TOPIC_PATH}
-		if !q.AsOf.IsZero() {
-			query.AsOf = timestamppb.New(q.AsOf)
-		}
-		return query
-	})
+	f, err := s.ask(ctx, c, q.Path, pb.BackupTopic_BACKUP_TOPIC_PATH, q.AsOf)
 	if err != nil {
 		return nil, err
 	}
-	byDirectory := map[string][]response{}
-	for _, r := range f.responses {
-		if name := r.fullPath(r.GetPath()); len(r.GetSnapshots()) > 0 {
-			byDirectory[name] = append(byDirectory[name], r)
-		}
-	}
-	names := slices.Sorted(maps.Keys(byDirectory))
+	names, byDirectory := f.byDirectory()
 	r := &Restore{ID: uuid.New(), Plan: Plan{Path: q.Path, Delete: q.Delete, AddOnly: q.AddOnly, IsBeside: q.Beside}}
 	for _, why := range f.unasked {
 		r.Warnings = append(r.Warnings, "a backup that may be newer is left out: "+why)
@@ -63,7 +50,7 @@ func (s *Service) Plan(ctx context.Context, q Request) (*Restore, error) {
 	for _, name := range names {
 		copies := byDirectory[name]
 		if len(names) > 1 && copies[0].path != "" {
-			return nil, fault.New(fault.Conflict, "%q fits several directories; name one of %s", archive.Clip(q.Path, 300), strings.Join(names, ", ")).At("path")
+			return nil, errSeveral(q.Path, names)
 		}
 		from, err := choose(name, copies, !q.AsOf.IsZero())
 		if err != nil {
@@ -93,8 +80,7 @@ func (s *Service) Plan(ctx context.Context, q Request) (*Restore, error) {
 	return r, nil
 }
 
-// choose takes the latest snapshot that any destination has, but one with known damage or without files only if there is no other.
-// While a large change waits for approval, only the user knows which side of it they want.
+// choose takes the best copy. While a large change waits for approval, only the user knows which side of it they want.
 func choose(name string, copies []response, isEarlier bool) (response, error) {
 	for _, r := range copies {
 		if both := r.GetSnapshots(); len(both) > 1 {
@@ -104,6 +90,11 @@ func choose(name string, copies []response, isEarlier bool) (response, error) {
 				Moment(after.At), human.Count(after.Files, "file")).At("as_of").With("pinned", Moment(before.At)).With("newest", Moment(after.At))
 		}
 	}
+	return best(copies, isEarlier), nil
+}
+
+// best has the latest snapshot, but one with known damage or without files only if there is no other.
+func best(copies []response, isEarlier bool) response {
 	rank := func(r response) int {
 		b := r.backup
 		if r.GetSnapshots()[0].GetFiles() == 0 || b != nil && (b.Problems[damaged].Count > 0 || isEarlier && b.lostVersions().Count > 0) {
@@ -111,7 +102,7 @@ func choose(name string, copies []response, isEarlier bool) (response, error) {
 		}
 		return 1
 	}
-	return slices.MaxFunc(copies, func(a, b response) int { return cmp.Or(rank(a)-rank(b), byTime(a, b)) }), nil
+	return slices.MaxFunc(copies, func(a, b response) int { return cmp.Or(rank(a)-rank(b), byTime(a, b)) })
 }
 
 func byTime(a, b response) int {
@@ -124,7 +115,7 @@ func (r response) origin() Origin {
 		holder = r.backup.Holder()
 	}
 	return Origin{Holder: holder, From: Peer{r.daemon.ID, r.daemon.Name}, FromRoot: r.root, Backup: r.name, Number: info.GetNumber(),
-		TakenAt: info.GetTakenAt().AsTime(), Tree: info.GetTreeSha256()}
+		TakenAt: info.GetTakenAt().AsTime(), AsOf: info.GetAsOf().AsTime(), Tree: info.GetTreeSha256()}
 }
 
 func (s *Service) partOf(ctx context.Context, c *catalog, from response, q Request) (*Part, error) {

@@ -14,13 +14,10 @@ import (
 
 // Version is a content that a path no longer has.
 type Version struct {
-	*pb.OldVersion
+	*pb.SnapshotFile
 	FullPath string
 	Holder   *batch.Machine
 }
-
-// Until is the last time as of which a restore brings it back.
-func (v Version) Until() time.Time { return v.GetRetiredAt().AsTime().Add(-time.Microsecond) }
 
 // Versions are the first of those below a path, by path and then the newest first.
 type Versions struct {
@@ -36,25 +33,27 @@ func (s *Service) Versions(ctx context.Context, path string, holder uuid.UUID, n
 	if err != nil {
 		return all, err
 	}
-	f, err := s.ask(ctx, c, path, func() *pb.BackupQuery { return &pb.BackupQuery{Topic: pb.BackupTopic_BACKUP_TOPIC_VERSIONS} })
+	f, err := s.ask(ctx, c, path, pb.BackupTopic_BACKUP_TOPIC_VERSIONS, time.Time{})
 	if err != nil {
 		return all, err
 	}
 	all.Unasked = f.unasked
 	for _, r := range f.responses {
 		all.Total, all.TotalBytes = all.Total+r.GetTotal(), all.TotalBytes+r.GetTotalBytes()
-		list := r.GetVersions()
+		list := r.GetFiles()
 		for page := list; len(page) > 0 && len(list) < n && uint64(len(list)) < r.GetTotal(); list = append(list, page...) {
 			next, err := s.query(ctx, r.place, &pb.BackupQuery{Topic: pb.BackupTopic_BACKUP_TOPIC_VERSIONS, Path: r.path, Offset: uint64(len(list))})
 			if err != nil {
 				return all, err
 			}
-			page = next.GetVersions()
+			page = next.GetFiles()
 		}
 		for _, v := range list {
 			all.First = append(all.First, Version{v, r.fullPath(v.GetPath()), r.daemon})
 		}
 	}
-	slices.SortStableFunc(all.First, func(a, b Version) int { return cmp.Or(cmp.Compare(a.Path, b.Path), b.Until().Compare(a.Until())) })
+	slices.SortStableFunc(all.First, func(a, b Version) int {
+		return cmp.Or(cmp.Compare(a.Path, b.Path), b.Until.AsTime().Compare(a.Until.AsTime()))
+	})
 	return all, nil
 }

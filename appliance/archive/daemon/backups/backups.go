@@ -6,13 +6,16 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"time"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/disk"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/copyfile"
 	"signalbox/appliance/archive/snapshot"
+	"signalbox/appliance/archive/snapshot/history"
 	"signalbox/appliance/archive/wire/valid"
 	"signalbox/appliance/kit/clock"
 )
@@ -59,6 +62,7 @@ type Service struct {
 	o       Options
 	writers disk.KeyLock // by root, and by cache
 	served  sync.Map     // by the ID of a call: *served
+	fetches sync.Map     // by the ID of a call: *io.PipeReader
 	facts   sync.Map     // by root: the first parts of those of its migration
 }
 
@@ -119,6 +123,10 @@ func (c *call) run() (_ *pb.BackupResponse, err error) {
 		return c.restore(op.Restore)
 	case *pb.BackupRequest_Migrate:
 		return c.migrate(op.Migrate)
+	case *pb.BackupRequest_Fetch:
+		return nil, c.fetch(op.Fetch)
+	case *pb.BackupRequest_FetchMore:
+		return c.fetchMore(op.FetchMore)
 	}
 	return c.query(c.q.GetQuery())
 }
@@ -134,6 +142,9 @@ func (s *Service) open(rootID string) (*beneath.Root, error) {
 
 // detailOf keeps the text of every error, because those of package snapshot are written for users.
 func detailOf(err error) *pb.ErrorDetail {
+	if e, ok := errors.AsType[*history.TimeError](err); ok {
+		return valid.Detail(pb.ErrorCode_ERROR_CODE_NOT_FOUND, e.Error(), archive.DetailOldest, e.Oldest.Format(time.RFC3339Nano))
+	}
 	code := backend.CodeOf(err)
 	switch {
 	case errors.Is(err, beneath.ErrAway):

@@ -1,10 +1,9 @@
 package backups
 
 import (
-	"errors"
-	"time"
+	"context"
+	"io"
 
-	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/snapshot"
@@ -47,9 +46,35 @@ func (c *call) query(q *pb.BackupQuery) (*pb.BackupResponse, error) {
 		return nil, err
 	}
 	defer h.Close()
-	r, err := h.Query(q, c.room)
-	if e, ok := errors.AsType[*history.TimeError](err); ok {
-		return nil, backend.Fail("NOT_FOUND", "%s", e).With(archive.DetailOldest, e.Oldest.Format(time.RFC3339Nano))
+	return h.Query(q, c.room)
+}
+
+// fetch responds, and then sends as fast as fetchMore is called, so that a download of any size takes little memory.
+func (c *call) fetch(q *pb.FetchContents) error {
+	h, err := history.Open(c.ctx, c.root, c.q.GetName())
+	if err != nil {
+		return err
 	}
-	return r, err
+	defer h.Close()
+	out, in := io.Pipe()
+	c.fetches.Store(c.q.GetCallId(), out)
+	defer c.fetches.Delete(c.q.GetCallId())
+	context.AfterFunc(c.ctx, func() { out.CloseWithError(context.Cause(c.ctx)) })
+	c.respond(&pb.BackupResponse{})
+	in.CloseWithError(h.Fetch(q, in))
+	<-c.ctx.Done()
+	return nil
+}
+
+func (c *call) fetchMore(callID string) (*pb.BackupResponse, error) {
+	out, isOpen := c.fetches.Load(callID)
+	if !isOpen {
+		return nil, backend.Fail("TRANSFER_INTERRUPTED", "the download has ended")
+	}
+	data := make([]byte, c.room)
+	n, err := io.ReadFull(out.(io.Reader), data)
+	if err == io.EOF || err == io.ErrUnexpectedEOF {
+		err = nil
+	}
+	return &pb.BackupResponse{Data: data[:n]}, err
 }

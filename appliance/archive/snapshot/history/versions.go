@@ -2,77 +2,105 @@ package history
 
 import (
 	"cmp"
+	"maps"
 	"path"
 	"slices"
-
-	"google.golang.org/protobuf/types/known/timestamppb"
+	"strings"
+	"time"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/archive/snapshot"
+	"signalbox/appliance/kit/input"
 )
 
-// versions lists the contents that the files at or below a path have lost from one snapshot to the next.
-func (h *History) versions(dir string, offset uint64, room int) (*pb.BackupResponse, error) {
-	var all []*pb.OldVersion
-	add := func(was snapshot.Hash, next *Record, is snapshot.Hash) error {
-		found, err := h.retired(dir, was, is)
-		for _, v := range found {
-			v.RetiredAt = timestamppb.New(next.Time)
+// backwards visits the records from the newest on, each with the snapshot that follows it. That is nil for the newest, and for deleted
+// files. Comparing the two reads no page that they share, so a year costs what has changed in it.
+func (h *History) backwards(visit func(r, next *Record) error) error {
+	records := slices.Concat(h.Snapshots, h.orphans)
+	slices.SortFunc(records, func(a, b *Record) int { return cmp.Compare(b.Number, a.Number) })
+	var next *Record
+	for _, r := range records {
+		var err error
+		if r.Deleted {
+			err = visit(r, nil)
+		} else if err = visit(r, next); err == nil {
+			next = r
 		}
-		all = append(all, found...)
-		return err
-	}
-	for _, record := range h.orphans {
-		if err := add(record.Tree, record, snapshot.Hash{}); err != nil {
-			return nil, err
-		}
-	}
-	for i := 1; i < len(h.Snapshots); i++ {
-		if err := add(h.Snapshots[i-1].Tree, h.Snapshots[i], h.Snapshots[i].Tree); err != nil {
-			return nil, err
+		if err := h.tolerate(err); err != nil {
+			return err
 		}
 	}
-	slices.SortFunc(all, func(a, b *pb.OldVersion) int {
-		return cmp.Or(cmp.Compare(a.Path, b.Path), b.RetiredAt.AsTime().Compare(a.RetiredAt.AsTime()))
-	})
-	r := &pb.BackupResponse{Versions: page(all, offset, room), Total: uint64(len(all))}
-	for _, v := range all {
-		r.TotalBytes += v.Bytes
-	}
-	return r, nil
+	return nil
 }
 
-// retired compares two trees at a path. A file that was only renamed there is no old version.
-func (h *History) retired(dir string, before, after snapshot.Hash) (found []*pb.OldVersion, err error) {
-	was, err := h.entry(before, dir)
-	if err != nil || was == nil {
-		return nil, err
-	}
-	is, err := h.entry(after, dir)
-	if err != nil {
-		return nil, err
-	}
-	renamed := map[string]bool{}
-	visit := func(c snapshot.Change) error {
-		if c.RenamedFrom != "" {
-			renamed[path.Join(dir, c.RenamedFrom)] = true
+// versions lists the contents that the files at or below a path have had. A file that was only renamed there is no old version.
+func (c *query) versions() error {
+	var rows []*row
+	later := map[string]*row{}
+	err := c.backwards(func(r, next *Record) error {
+		isNewest := next == nil && !r.Deleted
+		if isNewest && !c.q.GetWithNewest() {
+			return nil
 		}
-		if c.Was != nil && c.Was.Kind != snapshot.Directory && (c.Is == nil || c.Is.Hash != c.Was.Hash || c.Is.Target != c.Was.Target) {
-			v := &pb.OldVersion{Path: path.Join(dir, c.Path), Bytes: uint64(c.Was.Size), Deleted: c.Is == nil || c.Is.Kind == snapshot.Directory}
-			if mtime := timestamppb.New(c.Was.Mtime()); mtime.IsValid() {
-				v.Mtime = mtime
+		until := c.until(r, next)
+		return c.changes(c.r.Path, r, next, func(_ pb.FileChange, d snapshot.Change) {
+			if d.Was == nil || isDir(d.Was) || sameContent(d.Was, d.Is) {
+				return
 			}
-			found = append(found, v)
-		}
-		return nil
+			v := &row{path: d.Path, entry: *d.Was, in: r, until: until}
+			switch l := later[d.Path]; {
+			case isNewest:
+			case l != nil && l.in.Deleted && sameContent(&l.entry, d.Was):
+				return // a snapshot may have the last version of a deleted file too
+			case d.Is == nil && (l == nil || !l.in.Deleted || r.Deleted) || isDir(d.Is):
+				v.change = removed
+			default:
+				v.change = changed
+			}
+			rows, later[d.Path] = append(rows, v), v
+		})
+	})
+	c.addSorted(rows)
+	return err
+}
+
+// until is the last whole second that selects a record, or else its own time. It is zero for the newest snapshot.
+func (h *History) until(r, next *Record) time.Time {
+	if r.Deleted {
+		return r.AsOf
+	} else if next == nil {
+		return time.Time{}
 	}
-	switch {
-	case was.Kind != snapshot.Directory:
-		err = visit(snapshot.Change{Was: was, Is: is})
-	case is != nil && is.Kind == snapshot.Directory:
-		err = h.Reader.Diff(h.ctx, was.Hash, is.Hash, visit)
-	default:
-		err = h.Reader.Diff(h.ctx, was.Hash, snapshot.Hash{}, visit)
+	if last := next.Time.Truncate(time.Second).Add(-time.Second); h.At(last) == r {
+		return last
 	}
-	return slices.DeleteFunc(found, func(v *pb.OldVersion) bool { return v.Deleted && renamed[v.Path] }), err
+	return r.AsOf
+}
+
+// search lists each path once, as the last record has it. Its name has all the words; a word with a slash is looked for in the path.
+func (c *query) search() error {
+	words := strings.Fields(input.Fold(c.q.GetWords()))
+	matches := func(spelled string) bool {
+		name := input.Fold(pathrule.Raw(path.Base(spelled)))
+		return !slices.ContainsFunc(words, func(word string) bool {
+			if strings.Contains(word, "/") {
+				return !strings.Contains(input.Fold(pathrule.Raw(spelled)), word)
+			}
+			return !strings.Contains(name, word)
+		})
+	}
+	found := map[string]*row{}
+	err := c.backwards(func(r, next *Record) error {
+		return c.diff(c.r.Path, r, next, func(d snapshot.Change) {
+			if d.Was == nil || found[d.Path] != nil || !matches(d.Path) {
+				return
+			}
+			if found[d.Path] = (&row{path: d.Path, entry: *d.Was, in: r}); next != nil || r.Deleted {
+				found[d.Path].change = removed
+			}
+		})
+	})
+	c.addSorted(slices.Collect(maps.Values(found)))
+	return err
 }

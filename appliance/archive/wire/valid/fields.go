@@ -14,7 +14,7 @@ import (
 var formats = byName([]named[format]{
 	// IDs
 	{uuid, `backup_id call_id client_id command_id commit_id connection_instance_id correlation_id
-		creation_command_id envelope_id event_id forget job_id offending_envelope_id open_command_ids
+		creation_command_id envelope_id event_id fetch_more forget job_id offending_envelope_id open_command_ids
 		other_backup_ids parent_job_id query_id restore_id retire_command_ids route_id server_epoch
 		server_id settled_command_ids snapshot_id source_client_id state_epoch target_client_id undoes
 		update_id`},
@@ -29,7 +29,7 @@ var formats = byName([]named[format]{
 	{hex(16), `acl_digest`},
 	{xattrDigests, `xattr_digests`},
 	// Paths
-	{spelled, `path changed_path symlink_target touched_last`},
+	{spelled, `path changed_path renamed_from symlink_target touched_last`},
 	{pathBy(pathrule.Check), `relative_dir ManifestArtifact.payload`},
 	{pathBy(checkComponent), `beside job_dir`},
 	{pathBy(pathrule.CheckLinkText), `link_text`},
@@ -37,7 +37,7 @@ var formats = byName([]named[format]{
 	{size(1, 255), `RootRequest.machine RootRequest.directory`},
 	// Texts
 	{text, `backend_problem before_failure BackupProblem.detail BackupProblem.paths cache_warning FileUser.name
-		GroupMember.name problem scrub_hours UnhashedResource.name warning WayResult.reason`},
+		GroupMember.name problem scrub_hours UnhashedResource.name warning WayResult.reason words`},
 	{size(1, MaxDetailValue), `files_beside links`},
 	{size(0, MaxErrorMessage), `ErrorDetail.message`},
 	{size(0, 512), `CancelJobCommand.reason carrier_detail display_name`},
@@ -69,7 +69,7 @@ var formats = byName([]named[format]{
 	{within(MinOutboundBytes, MaxOutboundBytes), `max_outbound_bytes`},
 	{within(MinOutboundEnvelopes, MaxOutboundEnvelopes), `max_outbound_envelopes`},
 	// Times, beside those of clocks and durations of up to a day
-	{fileTime, `added_at as_of first_mtime last_mtime mtime retired_at taken_at`},
+	{fileTime, `added_at as_of first_mtime last_mtime mtime BackupQuery.since taken_at SnapshotFile.until`},
 	{duration(1, day), `command_retry heartbeat_interval offline_threshold reconnect_cap reconnect_initial
 		registration_deadline stable_reset`},
 	{duration(0, 90*day), `trash_retention`},

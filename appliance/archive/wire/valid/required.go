@@ -53,7 +53,6 @@ var required = map[protoreflect.Name]string{
 	"ManifestFile":        "path kind action",
 	"MaterializeEvidence": "provenance_sha256",
 	"Mount":               "path",
-	"OldVersion":          "path retired_at",
 	"ProtocolError":       "error",
 	"PurgeParams":         "release_evidence_sha256 not_before",
 	"ReadyMarker":         "format job_id attempt manifest_sha256 manifest_bytes",

@@ -3,7 +3,13 @@ package validtest
 import pb "signalbox/appliance/archive/archivepb"
 
 func snapshotInfo() *pb.SnapshotInfo {
-	return &pb.SnapshotInfo{Number: 9, TakenAt: at(20), Files: 3, Bytes: 4096, Pinned: 7, TreeSha256: Hash(31), LostFiles: 2}
+	return &pb.SnapshotInfo{Number: 9, TakenAt: at(20), Files: 3, Bytes: 4096, Pinned: 7, TreeSha256: Hash(31), LostFiles: 2, AsOf: at(20),
+		IsPinned: true, Unread: 1, Changes: &pb.ChangeCounts{Added: 1, Changed: 2, Removed: 3, Renamed: 4}}
+}
+
+func snapshotFile() *pb.SnapshotFile {
+	return &pb.SnapshotFile{Path: "cv.txt", Bytes: 12, Mtime: at(19), AsOf: at(20), Until: at(21), Directory: true, LinkText: "../cv", Sha256: Hash(34),
+		Change: pb.FileChange_FILE_CHANGE_RENAMED, RenamedFrom: "life.txt", Evicted: true}
 }
 
 func backupSource() *pb.BackupSource {
@@ -30,7 +36,10 @@ func backupRequests() map[string]*pb.BackupRequest {
 		"expire":  {Operation: &pb.BackupRequest_Expire{Expire: &pb.ExpireSnapshots{KeepVersions: seconds(86400), KeepDeleted: seconds(172800)}}},
 		"scrub":   {Operation: &pb.BackupRequest_Scrub{Scrub: &pb.ScrubBackup{Repair: true, Part: &pb.ScrubPart{To: 512}, Origins: []*pb.BackupOrigin{origin()}}}},
 		"query": {Operation: &pb.BackupRequest_Query{Query: &pb.BackupQuery{Topic: pb.BackupTopic_BACKUP_TOPIC_VERSIONS, Path: "cv.txt", AsOf: at(21),
-			Offset: 50}}},
+			Offset: 50, Limit: 20, Since: at(19), Words: "tax 2025", WithNewest: true}}},
+		"fetch": {Operation: &pb.BackupRequest_Fetch{Fetch: &pb.FetchContents{Path: "taxes", AsOf: at(21), PagesSha256: []string{Hash(31)},
+			Files: []*pb.SnapshotFile{snapshotFile()}, Verify: true}}},
+		"fetch_more": {Operation: &pb.BackupRequest_FetchMore{FetchMore: UUID(67)}},
 		"restore": {Operation: &pb.BackupRequest_Restore{Restore: &pb.RestoreFiles{RestoreId: UUID(66), Step: pb.RestoreStep_RESTORE_STEP_APPLY,
 			Origin: origin(), Path: "taxes", Beside: "restored", Delete: true, AddOnly: true, Scope: scope()}}},
 		"migrate": {Operation: &pb.BackupRequest_Migrate{Migrate: &pb.MigrateRoot{Facts: []byte("}"), Offset: 1, Last: true}}},
@@ -50,7 +59,7 @@ func backupResponse() *pb.BackupResponse {
 		Report:        &pb.BackupReport{Newest: snapshotInfo(), Problems: problems(), Busy: []string{"app.log"}},
 		Backups:       []*pb.StoredBackup{{RootId: "archive", Name: "box-docs", Source: backupSource()}}, UnmigratedRootIds: []string{"old"},
 		Snapshots: []*pb.SnapshotInfo{snapshotInfo()},
-		Versions:  []*pb.OldVersion{{Path: "cv.txt", Bytes: 12, Mtime: at(19), RetiredAt: at(20), Deleted: true}},
+		Files:     []*pb.SnapshotFile{snapshotFile()}, File: snapshotFile(), Warning: "a tree is damaged", Data: []byte("text"),
 		Restore: &pb.RestoreReport{Added: 1, Replaced: 2, Removed: 3, Touched: 4, Bytes: 12, Problems: problems(),
 			Changes: []*pb.RestoreChange{{Path: "cv.txt", Bytes: 12, Before: true, After: true}}}}
 }
