@@ -26,6 +26,7 @@ const (
 	MaxProblemPaths = 5
 	MaxBusyPaths    = 100
 	MaxOrigins      = 16
+	MaxExpiredTimes = 200
 	MaxFactsPart    = 32 << 10
 )
 

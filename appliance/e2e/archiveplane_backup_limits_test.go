@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"strings"
@@ -69,6 +70,15 @@ func TestANearlyFullDestinationOffersItsReserve(t *testing.T) {
 	r.useReserve()
 	r.are(verified)
 	r.mirrors(s, "desk/docs")
+
+	s.shell(t, `echo edited > 2025/0`)
+	r.are(verified)
+	r.changePolicy("desk.docs", func(rule *shape.PolicyRule) { rule.KeepFreeBytes = 1 << 30 })
+	s.shell(t, `echo more > 2025/0`)
+	r.are("at_risk: the destination has no space")
+	if f := r.onlyFolder(); !strings.Contains(f.Reason, fmt.Sprintf("the history of desk:/docs takes %d B there, and `signalbox snapshots prune 'desk:/docs'", *f.HistoryBytes)) {
+		t.Errorf("the reason is %q", f.Reason)
+	}
 }
 
 // useReserve follows the advice for a destination that has less free space than it keeps by default.

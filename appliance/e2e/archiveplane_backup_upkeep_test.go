@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/transport/api/shape"
 )
@@ -259,4 +261,53 @@ func TestAScrubThatKeepsFailingIsReported(t *testing.T) {
 	isBroken.Store(false)
 	r.passes(20 * time.Minute)
 	r.are(verified)
+}
+
+func (r *backupRig) snapshotsAre(n int) {
+	r.t.Helper()
+	r.Eventually(fmt.Sprint(n, " snapshots"), func() bool { return r.Count(`SELECT count(*) FROM archive_snapshots`) == n })
+}
+
+// editTwice makes a snapshot that is neither the first nor the newest.
+func (r *backupRig) editTwice(s *backupEnd) {
+	for _, text := range []string{"22", "333"} {
+		s.shell(r.t, "echo "+text+" > cv.txt")
+		r.are(verified)
+	}
+}
+
+func TestANewBackupThinsOutOnceTheClockIsBelieved(t *testing.T) {
+	r, s := backedUp(t, `echo 1 > cv.txt`)
+	r.editTwice(s)
+	if f := r.onlyFolder(); *f.HistoryBytes != 5 || !strings.Contains(*f.Retention, "daily") {
+		t.Fatalf("%d bytes, keeping %s", *f.HistoryBytes, *f.Retention)
+	}
+	for _, clock := range []*appliancetest.Jump{r.clock, s.clock, r.to.clock} {
+		clock.Step(30 * 24 * time.Hour)
+	}
+	r.are(verified)
+	r.Do("POST", "/archive/snapshots/prune", shape.PruneRequest{WholeBackup: shape.WholeBackup{Path: s.path}}, 409, nil)
+	r.snapshotsAre(3)
+	r.Do("POST", "/pruning/resume", nil, 200, nil)
+	r.are(verified)
+	r.snapshotsAre(2)
+	if f := r.onlyFolder(); *f.HistoryBytes != 2 || f.Reason != "copied and verified" {
+		t.Errorf("%d bytes: %s", *f.HistoryBytes, f.Reason)
+	}
+}
+
+func TestABackupThatIsAddedAgainKeepsItsRetention(t *testing.T) {
+	r, s := backedUp(t, `echo 1 > cv.txt`)
+	r.changePolicy("desk.docs", func(rule *shape.PolicyRule) { rule.Thinning = "off" })
+	r.editTwice(s)
+	r.Do("DELETE", "/archive/policies/desk.docs", nil, 204, nil)
+	r.add(s, true)
+	r.daysPass(3, s, r.to)
+	r.are(verified)
+	if r.snapshotsAre(3); *r.onlyFolder().Retention != "every version for ever" {
+		t.Errorf("it keeps %s", *r.onlyFolder().Retention)
+	}
+	r.changePolicy("desk.docs", func(rule *shape.PolicyRule) { rule.Thinning = "on" })
+	r.are(verified)
+	r.snapshotsAre(2)
 }

@@ -29,7 +29,7 @@ func (p *archiveControl) buildQueue() {
 		Routes:    p.routes,
 		Policies:  policy.ForBackups,
 		Scrubs:    p.scrubSettings(),
-		MayExpire: func() bool { return !p.pruning.Paused() },
+		MayExpire: func() bool { return !p.pruning.RetentionPaused() },
 		Listener:  p.localListener(),
 		RefusalOf: p.daemons.RefusalOf,
 		Trouble:   func(err error) { p.metrics.Trouble("backups", err) },

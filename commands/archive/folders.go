@@ -128,9 +128,13 @@ func showFolders(o *cli.Options, list []shape.Folder) error {
 		if f.AsOf != nil {
 			state += " as of " + o.Out.Relative(f.AsOf)
 		}
-		rows[i] = []string{f.From.String(), f.To.String(), sizeText(f.Bytes), state, f.Reason}
+		history := "-"
+		if f.HistoryBytes != nil {
+			history = sizeText(*f.HistoryBytes)
+		}
+		rows[i] = []string{f.From.String(), f.To.String(), sizeText(f.Bytes), history, state, f.Reason}
 	}
-	if err := o.Out.Table([]string{"DIRECTORY", "DESTINATION", "SIZE", "STATE", "WHY"}, rows); err != nil {
+	if err := o.Out.Table([]string{"DIRECTORY", "DESTINATION", "SIZE", "HISTORY", "STATE", "WHY"}, rows); err != nil {
 		return err
 	}
 	for _, hint := range folderHints(list) {

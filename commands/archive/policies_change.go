@@ -46,7 +46,7 @@ func (w *policyWrite) update(ctx context.Context, c *cli.Client, name string) er
 		return err
 	}
 	unconfirmed := cli.Usagef("the changed policy could evict or expire more, so nothing was changed; confirm its dry run in a terminal, or with --yes")
-	if w.enable && !p.Enabled && w.unattended() && (p.Rule.GiveUp != nil || p.Rule.KeepVersionsSeconds != 0) {
+	if w.enable && !p.Enabled && w.unattended() && (p.Rule.GiveUp != nil || p.Rule.KeepVersionsSeconds != 0 || p.Rule.Thinning == "on") {
 		return unconfirmed
 	}
 	w.Warn(droppedPaths(old, p.Rule))

@@ -56,7 +56,7 @@ func (r *policyFlags) add(cmd *cobra.Command, opts *cli.Options) {
 	r.options = opts
 	f.StringArrayVar(&r.ignore, "ignore", nil, "also ignore files inside folders by this gitignore pattern; repeatable; '' empties the list, which starts with system litter")
 	f.StringVar(&r.ignoreFile, "ignore-file", "", "also ignore files by the patterns in this gitignore file; - is stdin")
-	f.StringVar(&r.keepVersions, "keep-versions", "", "how long to keep replaced files, such as 90d (default forever)")
+	f.StringVar(&r.keepVersions, "keep-versions", "", "how long to keep replaced files, such as 90d or forever; thin keeps all for 2 days, daily ones for 3 months, then monthly ones (default thin)")
 	f.StringVar(&r.keepDeleted, "keep-deleted", "", "how long to keep the last version of a deleted file, such as 365d (default forever)")
 	cli.DurationVar(f, &r.maxAway, "max-away", 0, "how long the daemons of --on and --to may be offline or without their disks before an alert, such as 30d")
 	f.BoolVar(&r.leaveStopped, "leave-stopped", false, "do not start torrents at their copies, so that only the source seeds")
@@ -153,26 +153,32 @@ func (r *policyFlags) applyRefresh(rule *shape.PolicyRule) error {
 
 func (r *policyFlags) applyRetention(rule *shape.PolicyRule) error {
 	if !rule.Refresh {
-		rule.KeepVersionsSeconds, rule.KeepDeletedSeconds = 0, 0
+		rule.KeepVersionsSeconds, rule.KeepDeletedSeconds, rule.Thinning = 0, 0, ""
+	}
+	if r.given("keep-versions") {
+		rule.Thinning = "off"
 	}
 	for _, f := range []struct {
-		name, text string
-		into       *int64
-	}{{"keep-versions", r.keepVersions, &rule.KeepVersionsSeconds}, {"keep-deleted", r.keepDeleted, &rule.KeepDeletedSeconds}} {
+		name, text, words string
+		into              *int64
+	}{{"keep-versions", r.keepVersions, "thin or forever", &rule.KeepVersionsSeconds}, {"keep-deleted", r.keepDeleted, "forever", &rule.KeepDeletedSeconds}} {
 		d, err := cli.ParseDuration(f.text)
+		isThin := f.name == "keep-versions" && strings.EqualFold(f.text, "thin")
 		switch {
 		case !r.given(f.name):
 		case f.text == "" || strings.EqualFold(f.text, "forever"):
 			*f.into = 0
-		case err != nil || d < 24*time.Hour:
-			return cli.Usagef("--%s: must be at least 1d, or forever; got %q", f.name, f.text)
+		case !isThin && (err != nil || d < 24*time.Hour):
+			return cli.Usagef("--%s: must be at least 1d, or %s; got %q", f.name, f.words, f.text)
 		case !rule.Refresh:
 			return cli.Usagef("--%s is for a policy that refreshes its copies; add --refresh", f.name)
+		case isThin:
+			*f.into, rule.Thinning = 0, "on"
 		default:
 			*f.into = int64(d / time.Second)
 		}
 	}
-	if versions, deleted := rule.KeepVersionsSeconds, rule.KeepDeletedSeconds; deleted != 0 && (versions == 0 || deleted < versions) {
+	if versions, deleted := rule.KeepVersionsSeconds, rule.KeepDeletedSeconds; deleted != 0 && (versions == 0 && rule.Thinning == "off" || deleted < versions) {
 		return cli.Usagef("--keep-deleted: needs --keep-versions, and must be at least as long")
 	}
 	return nil

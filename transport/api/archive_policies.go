@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -72,6 +73,7 @@ func policyRule(in shape.PolicyRule, checks *checks) (policy.Rule, error) {
 		Copies: in.Copies, On: each(in.On, place), To: each(in.To, place), Refresh: in.Refresh, KeepFree: uint64(in.KeepFreeBytes),
 		LeaveStopped: in.LeaveStopped, Hours: in.Hours, Every: duration(in.EverySeconds), RefreshLimit: in.RefreshLimitPercent}
 	r.KeepVersions, r.KeepDeleted = duration(in.KeepVersionsSeconds), duration(in.KeepDeletedSeconds)
+	r.Thinning = policy.Thinning(in.Thinning)
 	r.MaxAway = duration(in.MaxAwaySeconds)
 	if in.Ignore != nil {
 		r.Ignore = texts(*in.Ignore)
@@ -95,6 +97,9 @@ func showPolicyRule(r *policy.Rule) shape.PolicyRule {
 		Refresh: r.Refresh, LeaveStopped: r.LeaveStopped, KeepFreeBytes: int64(r.KeepFree), Hours: r.Hours, EverySeconds: int64(r.Every / time.Second)}
 	out.RefreshLimitPercent = r.RefreshLimit
 	out.KeepVersionsSeconds, out.KeepDeletedSeconds = int64(r.KeepVersions/time.Second), int64(r.KeepDeleted/time.Second)
+	if r.Refresh {
+		out.Thinning = string(cmp.Or(r.Thinning, policy.ThinNone))
+	}
 	out.MaxAwaySeconds = int64(r.MaxAway / time.Second)
 	if len(r.Ignore) > 0 {
 		out.Ignore = &r.Ignore

@@ -106,5 +106,6 @@ func routes() []route {
 		bulkRetryRoutes(), scheduleRoutes(), fireRoutes(), declaredRoutes(), recordRoutes(), failureRoutes(), trendRoutes(),
 		brokerRoutes(), automationRoutes(), notificationRoutes(), mentionChannelRoutes(),
 		auditRoutes(), roomsRoutes(), saidRoutes(), roomAgentRoutes(), connectionRoutes(), peopleRoutes(), daemonRoutes(),
-		copyRoutes(), archiveRouteRoutes(), jobRoutes(), batchRoutes(), policyRoutes(), folderRoutes(), snapshotRoutes(), versionRoutes(), grantRoutes(), bridgeRoutes())
+		copyRoutes(), archiveRouteRoutes(), jobRoutes(), batchRoutes(), policyRoutes(), folderRoutes(), snapshotRoutes(),
+		snapshotUpkeepRoutes(), versionRoutes(), grantRoutes(), bridgeRoutes())
 }

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"math"
 	"net/http"
 	"slices"
@@ -119,7 +120,10 @@ func policyFields(r shape.PolicyRule, daemons []option) []field {
 			{Name: "rule.refresh", Label: labelRefreshCopies, Kind: "checkbox", Value: tickedIf(r.Refresh), Advanced: true},
 			{Name: "rule.refresh_limit_percent", Label: "Hold updates above this percentage", Kind: "number", Placeholder: "30", Value: limit,
 				Help: "If more of the files are removed or replaced at once, the copy waits for your approval.", Advanced: true},
-			{Name: "rule.keep_versions_seconds", Label: "Keep replaced files for", Help: "Such as 90d. Leave empty to keep them forever.",
+			{Name: "rule.thinning", Label: "Old versions", Kind: "select", Value: cmp.Or(r.Thinning, "new"), Advanced: true,
+				Options: []option{{Value: "new", Label: "Thin out in new backups"}, {Value: "on", Label: "Thin out"}, {Value: "off", Label: "Keep forever"}},
+				Help:    "Thinning keeps all for two days, daily ones for three months, and monthly ones after that."},
+			{Name: "rule.keep_versions_seconds", Label: "Or keep replaced files for", Help: "Such as 90d. Leave empty for the choice above.",
 				Value: span(r.KeepVersionsSeconds), Advanced: true},
 			{Name: "rule.keep_deleted_seconds", Label: "Keep deleted files for", Help: "Such as 365d. Leave empty to keep their last version forever.",
 				Value: span(r.KeepDeletedSeconds), Advanced: true},
@@ -152,6 +156,9 @@ func (v *visit) policyRule(was shape.PolicyRule) (r shape.PolicyRule, err error)
 	if r.Refresh || !was.Refresh { // turning refreshes off drops their settings
 		r.RefreshLimitPercent = a.whole("rule.refresh_limit_percent")
 		r.KeepVersionsSeconds, r.KeepDeletedSeconds = a.seconds("rule.keep_versions_seconds"), a.seconds("rule.keep_deleted_seconds")
+	}
+	if r.Refresh {
+		r.Thinning = v.value("rule.thinning")
 	}
 	r.MaxAwaySeconds = a.seconds("rule.max_away_seconds")
 	if r.Refresh && r.RefreshLimitPercent == 0 && v.value("rule.refresh_limit_percent") != "" {

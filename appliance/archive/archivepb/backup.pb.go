@@ -617,6 +617,8 @@ type BackupResponse struct {
 	Data []byte `protobuf:"bytes,22,opt,name=data,proto3" json:"data,omitempty"`
 	// Of before: how the command has failed; empty if it has not, or if there is none.
 	BeforeFailure string `protobuf:"bytes,30,opt,name=before_failure,json=beforeFailure,proto3" json:"before_failure,omitempty"`
+	// Of take, approve and expire.
+	Kept          *HistoryReport `protobuf:"bytes,31,opt,name=kept,proto3" json:"kept,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -775,6 +777,13 @@ func (x *BackupResponse) GetBeforeFailure() string {
 		return x.BeforeFailure
 	}
 	return ""
+}
+
+func (x *BackupResponse) GetKept() *HistoryReport {
+	if x != nil {
+		return x.Kept
+	}
+	return nil
 }
 
 // RunBefore runs the command that the daemon's own configuration has for the root. The server can neither set nor read it.
@@ -1188,7 +1197,9 @@ type TakeSnapshot struct {
 	// The source's evictions since the last run.
 	Evicted []*EvictedFiles `protobuf:"bytes,7,rep,name=evicted,proto3" json:"evicted,omitempty"`
 	// UUIDs of evictions that were undone.
-	Forget        []string `protobuf:"bytes,8,rep,name=forget,proto3" json:"forget,omitempty"`
+	Forget []string `protobuf:"bytes,8,rep,name=forget,proto3" json:"forget,omitempty"`
+	// The destination records it. Absent: a new backup thins out, and any other keeps what it has recorded.
+	Retention     *Retention `protobuf:"bytes,9,opt,name=retention,proto3" json:"retention,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1275,6 +1286,13 @@ func (x *TakeSnapshot) GetEvicted() []*EvictedFiles {
 func (x *TakeSnapshot) GetForget() []string {
 	if x != nil {
 		return x.Forget
+	}
+	return nil
+}
+
+func (x *TakeSnapshot) GetRetention() *Retention {
+	if x != nil {
+		return x.Retention
 	}
 	return nil
 }
@@ -1389,20 +1407,84 @@ func (x *ApproveSnapshot) GetChangeLimit() uint32 {
 	return 0
 }
 
+// Retention says how long history is kept. An empty one keeps it for ever.
+type Retention struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// How long every version is kept.
+	KeepVersions *durationpb.Duration `protobuf:"bytes,1,opt,name=keep_versions,json=keepVersions,proto3" json:"keep_versions,omitempty"`
+	// Absent: for ever.
+	KeepDeleted *durationpb.Duration `protobuf:"bytes,2,opt,name=keep_deleted,json=keepDeleted,proto3" json:"keep_deleted,omitempty"`
+	// Daily and monthly snapshots are kept.
+	Thin          bool `protobuf:"varint,3,opt,name=thin,proto3" json:"thin,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Retention) Reset() {
+	*x = Retention{}
+	mi := &file_archive_control_v1_backup_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Retention) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Retention) ProtoMessage() {}
+
+func (x *Retention) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_backup_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Retention.ProtoReflect.Descriptor instead.
+func (*Retention) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *Retention) GetKeepVersions() *durationpb.Duration {
+	if x != nil {
+		return x.KeepVersions
+	}
+	return nil
+}
+
+func (x *Retention) GetKeepDeleted() *durationpb.Duration {
+	if x != nil {
+		return x.KeepDeleted
+	}
+	return nil
+}
+
+func (x *Retention) GetThin() bool {
+	if x != nil {
+		return x.Thin
+	}
+	return false
+}
+
 // ExpireSnapshots removes what a retention no longer keeps.
 type ExpireSnapshots struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Absent: for ever.
-	KeepVersions *durationpb.Duration `protobuf:"bytes,1,opt,name=keep_versions,json=keepVersions,proto3" json:"keep_versions,omitempty"`
-	// Absent: for ever.
-	KeepDeleted   *durationpb.Duration `protobuf:"bytes,2,opt,name=keep_deleted,json=keepDeleted,proto3" json:"keep_deleted,omitempty"`
+	// For this call alone; absent: the recorded one.
+	Retention *Retention `protobuf:"bytes,1,opt,name=retention,proto3" json:"retention,omitempty"`
+	// Only report it.
+	DryRun        bool `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ExpireSnapshots) Reset() {
 	*x = ExpireSnapshots{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[11]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1414,7 +1496,7 @@ func (x *ExpireSnapshots) String() string {
 func (*ExpireSnapshots) ProtoMessage() {}
 
 func (x *ExpireSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[11]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1427,21 +1509,185 @@ func (x *ExpireSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireSnapshots.ProtoReflect.Descriptor instead.
 func (*ExpireSnapshots) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{11}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{12}
 }
 
-func (x *ExpireSnapshots) GetKeepVersions() *durationpb.Duration {
+func (x *ExpireSnapshots) GetRetention() *Retention {
 	if x != nil {
-		return x.KeepVersions
+		return x.Retention
 	}
 	return nil
 }
 
-func (x *ExpireSnapshots) GetKeepDeleted() *durationpb.Duration {
+func (x *ExpireSnapshots) GetDryRun() bool {
 	if x != nil {
-		return x.KeepDeleted
+		return x.DryRun
+	}
+	return false
+}
+
+// HistoryReport describes what a backup has beside its plain copy.
+type HistoryReport struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The size of those files.
+	Bytes uint64 `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// Required: the recorded one.
+	Retention *Retention `protobuf:"bytes,2,opt,name=retention,proto3" json:"retention,omitempty"`
+	// Of expire.
+	Expired       *ExpiryReport `protobuf:"bytes,3,opt,name=expired,proto3" json:"expired,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HistoryReport) Reset() {
+	*x = HistoryReport{}
+	mi := &file_archive_control_v1_backup_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HistoryReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HistoryReport) ProtoMessage() {}
+
+func (x *HistoryReport) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_backup_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HistoryReport.ProtoReflect.Descriptor instead.
+func (*HistoryReport) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *HistoryReport) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *HistoryReport) GetRetention() *Retention {
+	if x != nil {
+		return x.Retention
 	}
 	return nil
+}
+
+func (x *HistoryReport) GetExpired() *ExpiryReport {
+	if x != nil {
+		return x.Expired
+	}
+	return nil
+}
+
+// ExpiryReport is what an expiry has removed, or would.
+type ExpiryReport struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// How many snapshots go.
+	Removed uint64 `protobuf:"varint,1,opt,name=removed,proto3" json:"removed,omitempty"`
+	// The times of the first ones; at most 200.
+	RemovedTimes []*timestamppb.Timestamp `protobuf:"bytes,2,rep,name=removed_times,json=removedTimes,proto3" json:"removed_times,omitempty"`
+	// How many snapshots stay.
+	Remaining uint64 `protobuf:"varint,3,opt,name=remaining,proto3" json:"remaining,omitempty"`
+	// How many deleted files have reached their limit.
+	DeletedFiles uint64 `protobuf:"varint,4,opt,name=deleted_files,json=deletedFiles,proto3" json:"deleted_files,omitempty"`
+	// The files that are freed.
+	Files uint64 `protobuf:"varint,5,opt,name=files,proto3" json:"files,omitempty"`
+	// Their size.
+	Bytes uint64 `protobuf:"varint,6,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// Why nothing may expire now: at most 1024 bytes.
+	Detail        string `protobuf:"bytes,7,opt,name=detail,proto3" json:"detail,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExpiryReport) Reset() {
+	*x = ExpiryReport{}
+	mi := &file_archive_control_v1_backup_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExpiryReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExpiryReport) ProtoMessage() {}
+
+func (x *ExpiryReport) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_backup_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExpiryReport.ProtoReflect.Descriptor instead.
+func (*ExpiryReport) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *ExpiryReport) GetRemoved() uint64 {
+	if x != nil {
+		return x.Removed
+	}
+	return 0
+}
+
+func (x *ExpiryReport) GetRemovedTimes() []*timestamppb.Timestamp {
+	if x != nil {
+		return x.RemovedTimes
+	}
+	return nil
+}
+
+func (x *ExpiryReport) GetRemaining() uint64 {
+	if x != nil {
+		return x.Remaining
+	}
+	return 0
+}
+
+func (x *ExpiryReport) GetDeletedFiles() uint64 {
+	if x != nil {
+		return x.DeletedFiles
+	}
+	return 0
+}
+
+func (x *ExpiryReport) GetFiles() uint64 {
+	if x != nil {
+		return x.Files
+	}
+	return 0
+}
+
+func (x *ExpiryReport) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *ExpiryReport) GetDetail() string {
+	if x != nil {
+		return x.Detail
+	}
+	return ""
 }
 
 // ScrubPart is the contents whose SHA-256 begins with two bytes in a range. A scrub goes part by part, so that it can be resumed.
@@ -1459,7 +1705,7 @@ type ScrubPart struct {
 
 func (x *ScrubPart) Reset() {
 	*x = ScrubPart{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[12]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1471,7 +1717,7 @@ func (x *ScrubPart) String() string {
 func (*ScrubPart) ProtoMessage() {}
 
 func (x *ScrubPart) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[12]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1484,7 +1730,7 @@ func (x *ScrubPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubPart.ProtoReflect.Descriptor instead.
 func (*ScrubPart) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{12}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ScrubPart) GetFrom() uint32 {
@@ -1523,7 +1769,7 @@ type ScrubBackup struct {
 
 func (x *ScrubBackup) Reset() {
 	*x = ScrubBackup{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[13]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1535,7 +1781,7 @@ func (x *ScrubBackup) String() string {
 func (*ScrubBackup) ProtoMessage() {}
 
 func (x *ScrubBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[13]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1548,7 +1794,7 @@ func (x *ScrubBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubBackup.ProtoReflect.Descriptor instead.
 func (*ScrubBackup) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{13}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ScrubBackup) GetRepair() bool {
@@ -1597,7 +1843,7 @@ type BackupQuery struct {
 
 func (x *BackupQuery) Reset() {
 	*x = BackupQuery{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[14]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1609,7 +1855,7 @@ func (x *BackupQuery) String() string {
 func (*BackupQuery) ProtoMessage() {}
 
 func (x *BackupQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[14]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1622,7 +1868,7 @@ func (x *BackupQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupQuery.ProtoReflect.Descriptor instead.
 func (*BackupQuery) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{14}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *BackupQuery) GetTopic() BackupTopic {
@@ -1700,7 +1946,7 @@ type FetchContents struct {
 
 func (x *FetchContents) Reset() {
 	*x = FetchContents{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[15]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1712,7 +1958,7 @@ func (x *FetchContents) String() string {
 func (*FetchContents) ProtoMessage() {}
 
 func (x *FetchContents) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[15]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1725,7 +1971,7 @@ func (x *FetchContents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchContents.ProtoReflect.Descriptor instead.
 func (*FetchContents) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{15}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *FetchContents) GetPath() string {
@@ -1778,7 +2024,7 @@ type StoredBackup struct {
 
 func (x *StoredBackup) Reset() {
 	*x = StoredBackup{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[16]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1790,7 +2036,7 @@ func (x *StoredBackup) String() string {
 func (*StoredBackup) ProtoMessage() {}
 
 func (x *StoredBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[16]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1803,7 +2049,7 @@ func (x *StoredBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredBackup.ProtoReflect.Descriptor instead.
 func (*StoredBackup) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{16}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *StoredBackup) GetRootId() string {
@@ -1858,7 +2104,7 @@ type SnapshotInfo struct {
 
 func (x *SnapshotInfo) Reset() {
 	*x = SnapshotInfo{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[17]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1870,7 +2116,7 @@ func (x *SnapshotInfo) String() string {
 func (*SnapshotInfo) ProtoMessage() {}
 
 func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[17]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1883,7 +2129,7 @@ func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotInfo.ProtoReflect.Descriptor instead.
 func (*SnapshotInfo) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{17}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SnapshotInfo) GetNumber() uint64 {
@@ -1980,7 +2226,7 @@ type ChangeCounts struct {
 
 func (x *ChangeCounts) Reset() {
 	*x = ChangeCounts{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[18]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1992,7 +2238,7 @@ func (x *ChangeCounts) String() string {
 func (*ChangeCounts) ProtoMessage() {}
 
 func (x *ChangeCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[18]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2005,7 +2251,7 @@ func (x *ChangeCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeCounts.ProtoReflect.Descriptor instead.
 func (*ChangeCounts) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{18}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ChangeCounts) GetAdded() uint64 {
@@ -2051,7 +2297,7 @@ type BackupReport struct {
 
 func (x *BackupReport) Reset() {
 	*x = BackupReport{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[19]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2063,7 +2309,7 @@ func (x *BackupReport) String() string {
 func (*BackupReport) ProtoMessage() {}
 
 func (x *BackupReport) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[19]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2076,7 +2322,7 @@ func (x *BackupReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupReport.ProtoReflect.Descriptor instead.
 func (*BackupReport) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{19}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *BackupReport) GetNewest() *SnapshotInfo {
@@ -2117,7 +2363,7 @@ type BackupProblem struct {
 
 func (x *BackupProblem) Reset() {
 	*x = BackupProblem{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[20]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2129,7 +2375,7 @@ func (x *BackupProblem) String() string {
 func (*BackupProblem) ProtoMessage() {}
 
 func (x *BackupProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[20]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2142,7 +2388,7 @@ func (x *BackupProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupProblem.ProtoReflect.Descriptor instead.
 func (*BackupProblem) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{20}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *BackupProblem) GetKind() BackupProblemKind {
@@ -2204,7 +2450,7 @@ type SnapshotFile struct {
 
 func (x *SnapshotFile) Reset() {
 	*x = SnapshotFile{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[21]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2216,7 +2462,7 @@ func (x *SnapshotFile) String() string {
 func (*SnapshotFile) ProtoMessage() {}
 
 func (x *SnapshotFile) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[21]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2229,7 +2475,7 @@ func (x *SnapshotFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotFile.ProtoReflect.Descriptor instead.
 func (*SnapshotFile) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{21}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SnapshotFile) GetPath() string {
@@ -2334,7 +2580,7 @@ type RestoreFiles struct {
 
 func (x *RestoreFiles) Reset() {
 	*x = RestoreFiles{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[22]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2346,7 +2592,7 @@ func (x *RestoreFiles) String() string {
 func (*RestoreFiles) ProtoMessage() {}
 
 func (x *RestoreFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[22]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2359,7 +2605,7 @@ func (x *RestoreFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreFiles.ProtoReflect.Descriptor instead.
 func (*RestoreFiles) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{22}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RestoreFiles) GetRestoreId() string {
@@ -2441,7 +2687,7 @@ type RestoreReport struct {
 
 func (x *RestoreReport) Reset() {
 	*x = RestoreReport{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[23]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2453,7 +2699,7 @@ func (x *RestoreReport) String() string {
 func (*RestoreReport) ProtoMessage() {}
 
 func (x *RestoreReport) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[23]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2466,7 +2712,7 @@ func (x *RestoreReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreReport.ProtoReflect.Descriptor instead.
 func (*RestoreReport) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{23}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RestoreReport) GetAdded() uint64 {
@@ -2535,7 +2781,7 @@ type RestoreChange struct {
 
 func (x *RestoreChange) Reset() {
 	*x = RestoreChange{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[24]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2547,7 +2793,7 @@ func (x *RestoreChange) String() string {
 func (*RestoreChange) ProtoMessage() {}
 
 func (x *RestoreChange) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[24]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2560,7 +2806,7 @@ func (x *RestoreChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreChange.ProtoReflect.Descriptor instead.
 func (*RestoreChange) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{24}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RestoreChange) GetPath() string {
@@ -2606,7 +2852,7 @@ type MigrateRoot struct {
 
 func (x *MigrateRoot) Reset() {
 	*x = MigrateRoot{}
-	mi := &file_archive_control_v1_backup_proto_msgTypes[25]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2618,7 +2864,7 @@ func (x *MigrateRoot) String() string {
 func (*MigrateRoot) ProtoMessage() {}
 
 func (x *MigrateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_backup_proto_msgTypes[25]
+	mi := &file_archive_control_v1_backup_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2631,7 +2877,7 @@ func (x *MigrateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrateRoot.ProtoReflect.Descriptor instead.
 func (*MigrateRoot) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{25}
+	return file_archive_control_v1_backup_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *MigrateRoot) GetFacts() []byte {
@@ -2677,7 +2923,7 @@ const file_archive_control_v1_backup_proto_rawDesc = "" +
 	"\n" +
 	"fetch_more\x18\x1a \x01(\tH\x00R\tfetchMore\x127\n" +
 	"\x06before\x18\x1e \x01(\v2\x1d.archive_control.v1.RunBeforeH\x00R\x06beforeB\v\n" +
-	"\toperationJ\x06\b\x84\a\x10\xe8\a\"\x8e\x06\n" +
+	"\toperationJ\x06\b\x84\a\x10\xe8\a\"\xc5\x06\n" +
 	"\x0eBackupResponse\x12\x17\n" +
 	"\acall_id\x18\x01 \x01(\tR\x06callId\x125\n" +
 	"\x05error\x18\x02 \x01(\v2\x1f.archive_control.v1.ErrorDetailR\x05error\x12!\n" +
@@ -2698,7 +2944,8 @@ const file_archive_control_v1_backup_proto_rawDesc = "" +
 	"\x04file\x18\x14 \x01(\v2 .archive_control.v1.SnapshotFileR\x04file\x12\x18\n" +
 	"\awarning\x18\x15 \x01(\tR\awarning\x12\x12\n" +
 	"\x04data\x18\x16 \x01(\fR\x04data\x12%\n" +
-	"\x0ebefore_failure\x18\x1e \x01(\tR\rbeforeFailureJ\x06\b\x84\a\x10\xe8\a\"\x13\n" +
+	"\x0ebefore_failure\x18\x1e \x01(\tR\rbeforeFailure\x125\n" +
+	"\x04kept\x18\x1f \x01(\v2!.archive_control.v1.HistoryReportR\x04keptJ\x06\b\x84\a\x10\xe8\a\"\x13\n" +
 	"\tRunBeforeJ\x06\b\x84\a\x10\xe8\a\"\xa8\x01\n" +
 	"\vBackupScope\x12\x14\n" +
 	"\x05paths\x18\x01 \x03(\tR\x05paths\x12\x1a\n" +
@@ -2726,7 +2973,7 @@ const file_archive_control_v1_backup_proto_rawDesc = "" +
 	"\x04busy\x18\x06 \x03(\tR\x04busyJ\x06\b\x84\a\x10\xe8\a\"n\n" +
 	"\vOfferBackup\x12\x19\n" +
 	"\broute_id\x18\x01 \x01(\tR\arouteId\x12<\n" +
-	"\bsnapshot\x18\x02 \x01(\v2 .archive_control.v1.SnapshotInfoR\bsnapshotJ\x06\b\x84\a\x10\xe8\a\"\x85\x03\n" +
+	"\bsnapshot\x18\x02 \x01(\v2 .archive_control.v1.SnapshotInfoR\bsnapshotJ\x06\b\x84\a\x10\xe8\a\"\xc2\x03\n" +
 	"\fTakeSnapshot\x128\n" +
 	"\x06origin\x18\x01 \x01(\v2 .archive_control.v1.BackupOriginR\x06origin\x128\n" +
 	"\x06source\x18\x02 \x01(\v2 .archive_control.v1.BackupSourceR\x06source\x125\n" +
@@ -2735,16 +2982,33 @@ const file_archive_control_v1_backup_proto_rawDesc = "" +
 	"\fchange_limit\x18\x05 \x01(\rR\vchangeLimit\x12#\n" +
 	"\raccept_mounts\x18\x06 \x01(\bR\facceptMounts\x12:\n" +
 	"\aevicted\x18\a \x03(\v2 .archive_control.v1.EvictedFilesR\aevicted\x12\x16\n" +
-	"\x06forget\x18\b \x03(\tR\x06forgetJ\x06\b\x84\a\x10\xe8\a\"A\n" +
+	"\x06forget\x18\b \x03(\tR\x06forget\x12;\n" +
+	"\tretention\x18\t \x01(\v2\x1d.archive_control.v1.RetentionR\tretentionJ\x06\b\x84\a\x10\xe8\a\"A\n" +
 	"\fEvictedFiles\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\tR\x05jobId\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04pathJ\x06\b\x84\a\x10\xe8\a\"P\n" +
 	"\x0fApproveSnapshot\x12\x12\n" +
 	"\x04seen\x18\x01 \x01(\x04R\x04seen\x12!\n" +
-	"\fchange_limit\x18\x02 \x01(\rR\vchangeLimitJ\x06\b\x84\a\x10\xe8\a\"\x97\x01\n" +
-	"\x0fExpireSnapshots\x12>\n" +
+	"\fchange_limit\x18\x02 \x01(\rR\vchangeLimitJ\x06\b\x84\a\x10\xe8\a\"\xa5\x01\n" +
+	"\tRetention\x12>\n" +
 	"\rkeep_versions\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\fkeepVersions\x12<\n" +
-	"\fkeep_deleted\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\vkeepDeletedJ\x06\b\x84\a\x10\xe8\a\"a\n" +
+	"\fkeep_deleted\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\vkeepDeleted\x12\x12\n" +
+	"\x04thin\x18\x03 \x01(\bR\x04thinJ\x06\b\x84\a\x10\xe8\a\"o\n" +
+	"\x0fExpireSnapshots\x12;\n" +
+	"\tretention\x18\x01 \x01(\v2\x1d.archive_control.v1.RetentionR\tretention\x12\x17\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRunJ\x06\b\x84\a\x10\xe8\a\"\xa6\x01\n" +
+	"\rHistoryReport\x12\x14\n" +
+	"\x05bytes\x18\x01 \x01(\x04R\x05bytes\x12;\n" +
+	"\tretention\x18\x02 \x01(\v2\x1d.archive_control.v1.RetentionR\tretention\x12:\n" +
+	"\aexpired\x18\x03 \x01(\v2 .archive_control.v1.ExpiryReportR\aexpiredJ\x06\b\x84\a\x10\xe8\a\"\xf8\x01\n" +
+	"\fExpiryReport\x12\x18\n" +
+	"\aremoved\x18\x01 \x01(\x04R\aremoved\x12?\n" +
+	"\rremoved_times\x18\x02 \x03(\v2\x1a.google.protobuf.TimestampR\fremovedTimes\x12\x1c\n" +
+	"\tremaining\x18\x03 \x01(\x04R\tremaining\x12#\n" +
+	"\rdeleted_files\x18\x04 \x01(\x04R\fdeletedFiles\x12\x14\n" +
+	"\x05files\x18\x05 \x01(\x04R\x05files\x12\x14\n" +
+	"\x05bytes\x18\x06 \x01(\x04R\x05bytes\x12\x16\n" +
+	"\x06detail\x18\a \x01(\tR\x06detailJ\x06\b\x84\a\x10\xe8\a\"a\n" +
 	"\tScrubPart\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\rR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\rR\x02to\x12(\n" +
@@ -2894,7 +3158,7 @@ func file_archive_control_v1_backup_proto_rawDescGZIP() []byte {
 }
 
 var file_archive_control_v1_backup_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_archive_control_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_archive_control_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_archive_control_v1_backup_proto_goTypes = []any{
 	(BackupTopic)(0),              // 0: archive_control.v1.BackupTopic
 	(BackupProblemKind)(0),        // 1: archive_control.v1.BackupProblemKind
@@ -2911,81 +3175,90 @@ var file_archive_control_v1_backup_proto_goTypes = []any{
 	(*TakeSnapshot)(nil),          // 12: archive_control.v1.TakeSnapshot
 	(*EvictedFiles)(nil),          // 13: archive_control.v1.EvictedFiles
 	(*ApproveSnapshot)(nil),       // 14: archive_control.v1.ApproveSnapshot
-	(*ExpireSnapshots)(nil),       // 15: archive_control.v1.ExpireSnapshots
-	(*ScrubPart)(nil),             // 16: archive_control.v1.ScrubPart
-	(*ScrubBackup)(nil),           // 17: archive_control.v1.ScrubBackup
-	(*BackupQuery)(nil),           // 18: archive_control.v1.BackupQuery
-	(*FetchContents)(nil),         // 19: archive_control.v1.FetchContents
-	(*StoredBackup)(nil),          // 20: archive_control.v1.StoredBackup
-	(*SnapshotInfo)(nil),          // 21: archive_control.v1.SnapshotInfo
-	(*ChangeCounts)(nil),          // 22: archive_control.v1.ChangeCounts
-	(*BackupReport)(nil),          // 23: archive_control.v1.BackupReport
-	(*BackupProblem)(nil),         // 24: archive_control.v1.BackupProblem
-	(*SnapshotFile)(nil),          // 25: archive_control.v1.SnapshotFile
-	(*RestoreFiles)(nil),          // 26: archive_control.v1.RestoreFiles
-	(*RestoreReport)(nil),         // 27: archive_control.v1.RestoreReport
-	(*RestoreChange)(nil),         // 28: archive_control.v1.RestoreChange
-	(*MigrateRoot)(nil),           // 29: archive_control.v1.MigrateRoot
-	(*ErrorDetail)(nil),           // 30: archive_control.v1.ErrorDetail
-	(*durationpb.Duration)(nil),   // 31: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 32: google.protobuf.Timestamp
+	(*Retention)(nil),             // 15: archive_control.v1.Retention
+	(*ExpireSnapshots)(nil),       // 16: archive_control.v1.ExpireSnapshots
+	(*HistoryReport)(nil),         // 17: archive_control.v1.HistoryReport
+	(*ExpiryReport)(nil),          // 18: archive_control.v1.ExpiryReport
+	(*ScrubPart)(nil),             // 19: archive_control.v1.ScrubPart
+	(*ScrubBackup)(nil),           // 20: archive_control.v1.ScrubBackup
+	(*BackupQuery)(nil),           // 21: archive_control.v1.BackupQuery
+	(*FetchContents)(nil),         // 22: archive_control.v1.FetchContents
+	(*StoredBackup)(nil),          // 23: archive_control.v1.StoredBackup
+	(*SnapshotInfo)(nil),          // 24: archive_control.v1.SnapshotInfo
+	(*ChangeCounts)(nil),          // 25: archive_control.v1.ChangeCounts
+	(*BackupReport)(nil),          // 26: archive_control.v1.BackupReport
+	(*BackupProblem)(nil),         // 27: archive_control.v1.BackupProblem
+	(*SnapshotFile)(nil),          // 28: archive_control.v1.SnapshotFile
+	(*RestoreFiles)(nil),          // 29: archive_control.v1.RestoreFiles
+	(*RestoreReport)(nil),         // 30: archive_control.v1.RestoreReport
+	(*RestoreChange)(nil),         // 31: archive_control.v1.RestoreChange
+	(*MigrateRoot)(nil),           // 32: archive_control.v1.MigrateRoot
+	(*ErrorDetail)(nil),           // 33: archive_control.v1.ErrorDetail
+	(*durationpb.Duration)(nil),   // 34: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 35: google.protobuf.Timestamp
 }
 var file_archive_control_v1_backup_proto_depIdxs = []int32{
 	10, // 0: archive_control.v1.BackupRequest.scan:type_name -> archive_control.v1.ScanSource
 	11, // 1: archive_control.v1.BackupRequest.offer:type_name -> archive_control.v1.OfferBackup
 	12, // 2: archive_control.v1.BackupRequest.take:type_name -> archive_control.v1.TakeSnapshot
 	14, // 3: archive_control.v1.BackupRequest.approve:type_name -> archive_control.v1.ApproveSnapshot
-	15, // 4: archive_control.v1.BackupRequest.expire:type_name -> archive_control.v1.ExpireSnapshots
-	17, // 5: archive_control.v1.BackupRequest.scrub:type_name -> archive_control.v1.ScrubBackup
-	18, // 6: archive_control.v1.BackupRequest.query:type_name -> archive_control.v1.BackupQuery
-	26, // 7: archive_control.v1.BackupRequest.restore:type_name -> archive_control.v1.RestoreFiles
-	29, // 8: archive_control.v1.BackupRequest.migrate:type_name -> archive_control.v1.MigrateRoot
-	19, // 9: archive_control.v1.BackupRequest.fetch:type_name -> archive_control.v1.FetchContents
+	16, // 4: archive_control.v1.BackupRequest.expire:type_name -> archive_control.v1.ExpireSnapshots
+	20, // 5: archive_control.v1.BackupRequest.scrub:type_name -> archive_control.v1.ScrubBackup
+	21, // 6: archive_control.v1.BackupRequest.query:type_name -> archive_control.v1.BackupQuery
+	29, // 7: archive_control.v1.BackupRequest.restore:type_name -> archive_control.v1.RestoreFiles
+	32, // 8: archive_control.v1.BackupRequest.migrate:type_name -> archive_control.v1.MigrateRoot
+	22, // 9: archive_control.v1.BackupRequest.fetch:type_name -> archive_control.v1.FetchContents
 	6,  // 10: archive_control.v1.BackupRequest.before:type_name -> archive_control.v1.RunBefore
-	30, // 11: archive_control.v1.BackupResponse.error:type_name -> archive_control.v1.ErrorDetail
-	23, // 12: archive_control.v1.BackupResponse.report:type_name -> archive_control.v1.BackupReport
-	20, // 13: archive_control.v1.BackupResponse.backups:type_name -> archive_control.v1.StoredBackup
-	21, // 14: archive_control.v1.BackupResponse.snapshots:type_name -> archive_control.v1.SnapshotInfo
-	25, // 15: archive_control.v1.BackupResponse.files:type_name -> archive_control.v1.SnapshotFile
-	27, // 16: archive_control.v1.BackupResponse.restore:type_name -> archive_control.v1.RestoreReport
-	25, // 17: archive_control.v1.BackupResponse.file:type_name -> archive_control.v1.SnapshotFile
-	7,  // 18: archive_control.v1.ScanSource.scope:type_name -> archive_control.v1.BackupScope
-	16, // 19: archive_control.v1.ScanSource.scrub:type_name -> archive_control.v1.ScrubPart
-	21, // 20: archive_control.v1.OfferBackup.snapshot:type_name -> archive_control.v1.SnapshotInfo
-	9,  // 21: archive_control.v1.TakeSnapshot.origin:type_name -> archive_control.v1.BackupOrigin
-	8,  // 22: archive_control.v1.TakeSnapshot.source:type_name -> archive_control.v1.BackupSource
-	7,  // 23: archive_control.v1.TakeSnapshot.scope:type_name -> archive_control.v1.BackupScope
-	13, // 24: archive_control.v1.TakeSnapshot.evicted:type_name -> archive_control.v1.EvictedFiles
-	31, // 25: archive_control.v1.ExpireSnapshots.keep_versions:type_name -> google.protobuf.Duration
-	31, // 26: archive_control.v1.ExpireSnapshots.keep_deleted:type_name -> google.protobuf.Duration
-	9,  // 27: archive_control.v1.ScrubBackup.origins:type_name -> archive_control.v1.BackupOrigin
-	16, // 28: archive_control.v1.ScrubBackup.part:type_name -> archive_control.v1.ScrubPart
-	0,  // 29: archive_control.v1.BackupQuery.topic:type_name -> archive_control.v1.BackupTopic
-	32, // 30: archive_control.v1.BackupQuery.as_of:type_name -> google.protobuf.Timestamp
-	32, // 31: archive_control.v1.BackupQuery.since:type_name -> google.protobuf.Timestamp
-	32, // 32: archive_control.v1.FetchContents.as_of:type_name -> google.protobuf.Timestamp
-	25, // 33: archive_control.v1.FetchContents.files:type_name -> archive_control.v1.SnapshotFile
-	8,  // 34: archive_control.v1.StoredBackup.source:type_name -> archive_control.v1.BackupSource
-	32, // 35: archive_control.v1.SnapshotInfo.taken_at:type_name -> google.protobuf.Timestamp
-	32, // 36: archive_control.v1.SnapshotInfo.as_of:type_name -> google.protobuf.Timestamp
-	22, // 37: archive_control.v1.SnapshotInfo.changes:type_name -> archive_control.v1.ChangeCounts
-	21, // 38: archive_control.v1.BackupReport.newest:type_name -> archive_control.v1.SnapshotInfo
-	24, // 39: archive_control.v1.BackupReport.problems:type_name -> archive_control.v1.BackupProblem
-	1,  // 40: archive_control.v1.BackupProblem.kind:type_name -> archive_control.v1.BackupProblemKind
-	32, // 41: archive_control.v1.SnapshotFile.mtime:type_name -> google.protobuf.Timestamp
-	32, // 42: archive_control.v1.SnapshotFile.as_of:type_name -> google.protobuf.Timestamp
-	32, // 43: archive_control.v1.SnapshotFile.until:type_name -> google.protobuf.Timestamp
-	2,  // 44: archive_control.v1.SnapshotFile.change:type_name -> archive_control.v1.FileChange
-	3,  // 45: archive_control.v1.RestoreFiles.step:type_name -> archive_control.v1.RestoreStep
-	9,  // 46: archive_control.v1.RestoreFiles.origin:type_name -> archive_control.v1.BackupOrigin
-	7,  // 47: archive_control.v1.RestoreFiles.scope:type_name -> archive_control.v1.BackupScope
-	28, // 48: archive_control.v1.RestoreReport.changes:type_name -> archive_control.v1.RestoreChange
-	24, // 49: archive_control.v1.RestoreReport.problems:type_name -> archive_control.v1.BackupProblem
-	50, // [50:50] is the sub-list for method output_type
-	50, // [50:50] is the sub-list for method input_type
-	50, // [50:50] is the sub-list for extension type_name
-	50, // [50:50] is the sub-list for extension extendee
-	0,  // [0:50] is the sub-list for field type_name
+	33, // 11: archive_control.v1.BackupResponse.error:type_name -> archive_control.v1.ErrorDetail
+	26, // 12: archive_control.v1.BackupResponse.report:type_name -> archive_control.v1.BackupReport
+	23, // 13: archive_control.v1.BackupResponse.backups:type_name -> archive_control.v1.StoredBackup
+	24, // 14: archive_control.v1.BackupResponse.snapshots:type_name -> archive_control.v1.SnapshotInfo
+	28, // 15: archive_control.v1.BackupResponse.files:type_name -> archive_control.v1.SnapshotFile
+	30, // 16: archive_control.v1.BackupResponse.restore:type_name -> archive_control.v1.RestoreReport
+	28, // 17: archive_control.v1.BackupResponse.file:type_name -> archive_control.v1.SnapshotFile
+	17, // 18: archive_control.v1.BackupResponse.kept:type_name -> archive_control.v1.HistoryReport
+	7,  // 19: archive_control.v1.ScanSource.scope:type_name -> archive_control.v1.BackupScope
+	19, // 20: archive_control.v1.ScanSource.scrub:type_name -> archive_control.v1.ScrubPart
+	24, // 21: archive_control.v1.OfferBackup.snapshot:type_name -> archive_control.v1.SnapshotInfo
+	9,  // 22: archive_control.v1.TakeSnapshot.origin:type_name -> archive_control.v1.BackupOrigin
+	8,  // 23: archive_control.v1.TakeSnapshot.source:type_name -> archive_control.v1.BackupSource
+	7,  // 24: archive_control.v1.TakeSnapshot.scope:type_name -> archive_control.v1.BackupScope
+	13, // 25: archive_control.v1.TakeSnapshot.evicted:type_name -> archive_control.v1.EvictedFiles
+	15, // 26: archive_control.v1.TakeSnapshot.retention:type_name -> archive_control.v1.Retention
+	34, // 27: archive_control.v1.Retention.keep_versions:type_name -> google.protobuf.Duration
+	34, // 28: archive_control.v1.Retention.keep_deleted:type_name -> google.protobuf.Duration
+	15, // 29: archive_control.v1.ExpireSnapshots.retention:type_name -> archive_control.v1.Retention
+	15, // 30: archive_control.v1.HistoryReport.retention:type_name -> archive_control.v1.Retention
+	18, // 31: archive_control.v1.HistoryReport.expired:type_name -> archive_control.v1.ExpiryReport
+	35, // 32: archive_control.v1.ExpiryReport.removed_times:type_name -> google.protobuf.Timestamp
+	9,  // 33: archive_control.v1.ScrubBackup.origins:type_name -> archive_control.v1.BackupOrigin
+	19, // 34: archive_control.v1.ScrubBackup.part:type_name -> archive_control.v1.ScrubPart
+	0,  // 35: archive_control.v1.BackupQuery.topic:type_name -> archive_control.v1.BackupTopic
+	35, // 36: archive_control.v1.BackupQuery.as_of:type_name -> google.protobuf.Timestamp
+	35, // 37: archive_control.v1.BackupQuery.since:type_name -> google.protobuf.Timestamp
+	35, // 38: archive_control.v1.FetchContents.as_of:type_name -> google.protobuf.Timestamp
+	28, // 39: archive_control.v1.FetchContents.files:type_name -> archive_control.v1.SnapshotFile
+	8,  // 40: archive_control.v1.StoredBackup.source:type_name -> archive_control.v1.BackupSource
+	35, // 41: archive_control.v1.SnapshotInfo.taken_at:type_name -> google.protobuf.Timestamp
+	35, // 42: archive_control.v1.SnapshotInfo.as_of:type_name -> google.protobuf.Timestamp
+	25, // 43: archive_control.v1.SnapshotInfo.changes:type_name -> archive_control.v1.ChangeCounts
+	24, // 44: archive_control.v1.BackupReport.newest:type_name -> archive_control.v1.SnapshotInfo
+	27, // 45: archive_control.v1.BackupReport.problems:type_name -> archive_control.v1.BackupProblem
+	1,  // 46: archive_control.v1.BackupProblem.kind:type_name -> archive_control.v1.BackupProblemKind
+	35, // 47: archive_control.v1.SnapshotFile.mtime:type_name -> google.protobuf.Timestamp
+	35, // 48: archive_control.v1.SnapshotFile.as_of:type_name -> google.protobuf.Timestamp
+	35, // 49: archive_control.v1.SnapshotFile.until:type_name -> google.protobuf.Timestamp
+	2,  // 50: archive_control.v1.SnapshotFile.change:type_name -> archive_control.v1.FileChange
+	3,  // 51: archive_control.v1.RestoreFiles.step:type_name -> archive_control.v1.RestoreStep
+	9,  // 52: archive_control.v1.RestoreFiles.origin:type_name -> archive_control.v1.BackupOrigin
+	7,  // 53: archive_control.v1.RestoreFiles.scope:type_name -> archive_control.v1.BackupScope
+	31, // 54: archive_control.v1.RestoreReport.changes:type_name -> archive_control.v1.RestoreChange
+	27, // 55: archive_control.v1.RestoreReport.problems:type_name -> archive_control.v1.BackupProblem
+	56, // [56:56] is the sub-list for method output_type
+	56, // [56:56] is the sub-list for method input_type
+	56, // [56:56] is the sub-list for extension type_name
+	56, // [56:56] is the sub-list for extension extendee
+	0,  // [0:56] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_backup_proto_init() }
@@ -3014,7 +3287,7 @@ func file_archive_control_v1_backup_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_archive_control_v1_backup_proto_rawDesc), len(file_archive_control_v1_backup_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   26,
+			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -90,21 +90,27 @@ func fill(m protoreflect.Message, member protoreflect.FieldDescriptor) {
 				m.Mutable(fd).Map().Set(scalar(fd.MapKey(), n).MapKey(), scalar(fd.MapValue(), n))
 			}
 		case fd.IsList() && fd.Message() != nil:
-			fill(m.Mutable(fd).List().AppendMutable().Message(), nil)
+			fillField(m.Mutable(fd).List().AppendMutable().Message(), fd)
 		case fd.IsList():
 			for n := range 2 {
 				m.Mutable(fd).List().Append(scalar(fd, n))
 			}
-		case fd.Message() != nil && fd.Message().ParentFile().Package() == "google.protobuf":
-			sub := m.Mutable(fd).Message() // a timestamp or duration
-			sub.Set(sub.Descriptor().Fields().ByName("seconds"), protoreflect.ValueOfInt64(1_700_000_000+int64(fd.Number())))
-			sub.Set(sub.Descriptor().Fields().ByName("nanos"), protoreflect.ValueOfInt32(int32(fd.Number())*1000))
 		case fd.Message() != nil:
-			fill(m.Mutable(fd).Message(), nil)
+			fillField(m.Mutable(fd).Message(), fd)
 		default:
 			m.Set(fd, scalar(fd, 0))
 		}
 	}
+}
+
+// fillField is fill for the value of a field, which may be a timestamp or a duration.
+func fillField(m protoreflect.Message, fd protoreflect.FieldDescriptor) {
+	if fd.Message().ParentFile().Package() != "google.protobuf" {
+		fill(m, nil)
+		return
+	}
+	m.Set(m.Descriptor().Fields().ByName("seconds"), protoreflect.ValueOfInt64(1_700_000_000+int64(fd.Number())))
+	m.Set(m.Descriptor().Fields().ByName("nanos"), protoreflect.ValueOfInt32(int32(fd.Number())*1000))
 }
 
 // scalar returns the n-th value of a field.

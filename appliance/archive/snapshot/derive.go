@@ -166,8 +166,8 @@ func (f *forest) carry(dir string, tree, parent Hash, outside func(path string, 
 }
 
 // deletedFiles returns the trees of what next no longer names under its path: the files that have left the source, unless they were
-// renamed or evicted, and those of each eviction that was forgotten.
-func (f *forest) deletedFiles(parent, next *Snapshot) (trees []Hash, err error) {
+// renamed or evicted, and those of each eviction that was forgotten. It leaves out the paths of some trees that have later versions.
+func (f *forest) deletedFiles(parent, next *Snapshot, later []Hash) (trees []Hash, err error) {
 	var stays table.Table[struct{}]
 	noteArrival := func(_ string, a, b *Entry) error {
 		if b.hasContent() && (a == nil || a.Hash != b.Hash) {
@@ -184,6 +184,9 @@ func (f *forest) deletedFiles(parent, next *Snapshot) (trees []Hash, err error) 
 	left, failure := f.subtract(parent.Tree, next.Tree, func(a, b *Entry) bool {
 		return b != nil && b.Kind == a.Kind || stays.Get(keyOf(a.Hash)) != nil
 	})
+	for i := 0; i < len(later) && failure == nil; i++ {
+		left, failure = f.subtract(left, later[i], func(a, b *Entry) bool { return b != nil && b.Kind == a.Kind })
+	}
 	trees, err = append(trees, left), cmp.Or(err, failure)
 	for _, evicted := range parent.evictedTrees() {
 		if !kept[evicted] {

@@ -16,6 +16,7 @@ import (
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
+	"signalbox/appliance/archive/snapshot/retention"
 )
 
 func TestAFullDestinationTakesWhatFitsAndStillRestoresAndExpires(t *testing.T) {
@@ -30,7 +31,7 @@ func TestAFullDestinationTakesWhatFitsAndStillRestoresAndExpires(t *testing.T) {
 	}
 	r.backup = r.backupAt(r.dst)
 	wantFiles(t, r.extract(result.Snapshot), "old", "small now")
-	if freed := r.expire(keepNothing); freed.Files != 1 || freed.Bytes != 1<<20 {
+	if freed := testkit.Must(r.backup.Expire(t.Context(), ExpireOptions{Keep: keepNothing})); freed.Files != 1 || freed.Bytes != 1<<20 {
 		t.Errorf("%+v", freed)
 	}
 }
@@ -127,7 +128,7 @@ func TestADiskThatFilledDuringACommitStillExpires(t *testing.T) {
 		t.Fatal("the disk did not fill")
 	}
 	r.backup = r.backupAt(r.dst) // the daemon has restarted
-	if freed := r.expire(keepNothing); freed.Bytes != 1<<20 {
+	if freed := testkit.Must(r.backup.Expire(t.Context(), ExpireOptions{Keep: keepNothing})); freed.Bytes != 1<<20 {
 		t.Errorf("%+v", freed)
 	}
 }
@@ -178,7 +179,7 @@ func TestAKillOnExFATMislabelsNoVersion(t *testing.T) {
 	r.now = r.now.AddDate(0, 2, 0)
 	edit("six")
 	r.run()
-	wantEqual(t, "expired", r.expire(Retention{Versions: 30 * 24 * time.Hour}).Records, 1)
+	wantEqual(t, "expired", r.expire(retention.Rule{Versions: 30 * 24 * time.Hour}), 1)
 	r.wantUndamaged()
 }
 

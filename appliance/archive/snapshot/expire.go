@@ -11,54 +11,64 @@ import (
 	"time"
 
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/snapshot/retention"
 	"signalbox/appliance/archive/snapshot/table"
 )
 
-// Retention says how long history is kept. Zero is for ever.
-type Retention struct {
-	Versions time.Duration // from the time of the snapshot that follows
-	Deleted  time.Duration // for the last version of a deleted file, from the time when it was found deleted
+// ExpireOptions say what an expiry keeps.
+type ExpireOptions struct {
+	Keep retention.Rule
+	// DryRun reports what would go, and changes nothing.
+	DryRun bool
+	// Offline is for a process that is not the destination's daemon. It does not know the torrents there, so it relies on no file of
+	// the plain copy. It may be another user's, so it leaves the cache as it is.
+	Offline bool
+	// Freed is told the size of each file that goes; it may be nil.
+	Freed func(bytes int64)
 }
 
 // Expired is what an expiry has removed.
 type Expired struct {
-	Records []uint64
-	Files   int
-	Bytes   int64
+	Records   []*Snapshot
+	Remaining int    // snapshots
+	Held      string // why no record may expire now; "" if they may
+	Files     int
+	Bytes     int64
 }
 
 // Expire removes the records that the retention no longer keeps, and then the contents that only they named. It needs no free space.
 // It removes no record while a large change waits for approval, or while the clock is behind the newest snapshot. It
 // does nothing at all while a record or a tree is unreadable.
-func (b *Backup) Expire(ctx context.Context, keep Retention) (*Expired, error) {
+func (b *Backup) Expire(ctx context.Context, o ExpireOptions) (*Expired, error) {
 	s, err := b.begin(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer s.end()
-	s.forest.tolerate = nil
+	if s.forest.tolerate = nil; o.DryRun || o.Offline {
+		s.stamps.ReadOnly()
+	}
 	records, err := s.readRecords(s.records, liveExtension)
 	if err != nil || s.newest == nil {
 		return &Expired{}, err
 	}
-	due := map[uint64]bool{}
-	if s.newest.Pinned == 0 && !s.now.Before(s.newest.written()) {
-		due = keep.due(records, s.now)
-	}
-	leaving, err := s.leaving()
+	e := &expiry{session: s, ExpireOptions: o, livePages: map[Hash]bool{{}: true}}
+	due, err := e.due(records)
 	if err != nil {
 		return nil, err
 	}
-	for _, number := range leaving { // the next run needs it, to know which files of the plain copy are ours
-		due[number] = false
-	}
-	e := &expiry{session: s, livePages: map[Hash]bool{{}: true}}
 	for _, record := range records {
-		if !due[record.Number] {
-			if err := e.mark(record); err != nil {
-				return nil, err
-			}
+		if due[record.Number] {
+			e.done.Records = append(e.done.Records, record)
+		} else if err := e.mark(record); err != nil {
+			return nil, err
+		} else if !record.Deleted {
+			e.done.Remaining++
 		}
+	}
+	gone, err := s.readRecords(s.records, goneExtension) // an interrupted expiry has left them
+	if err != nil && !errors.Is(err, ErrDamaged) {
+		return nil, err
 	}
 	if err := e.takeInventory(); err != nil {
 		return nil, err
@@ -66,29 +76,48 @@ func (b *Backup) Expire(ctx context.Context, keep Retention) (*Expired, error) {
 	if err := e.removeRecords(due); err != nil {
 		return nil, err
 	}
-	return &e.done, e.sweep()
+	return &e.done, e.sweep(append(gone, e.done.Records...))
 }
 
-func (keep Retention) due(records []*Snapshot, now time.Time) map[uint64]bool {
-	isOlder := func(t time.Time, limit time.Duration) bool { return limit > 0 && now.Sub(t) > limit }
-	due := map[uint64]bool{}
-	var previous *Snapshot
+func (e *expiry) due(records []*Snapshot) (map[uint64]bool, error) {
+	if e.newest.Pinned != 0 {
+		e.done.Held = "a large change waits for approval"
+		return nil, nil
+	} else if e.now.Before(e.newest.Written()) {
+		e.done.Held = "the clock is behind the newest snapshot"
+		return nil, nil
+	}
+	due, unpinned, evictions := map[uint64]bool{}, map[uint64]time.Time{}, map[int64]bool{}
+	for _, eviction := range e.newest.Evictions {
+		evictions[eviction.Time.UnixNano()] = true
+	}
+	var snapshots []*Snapshot
 	for _, r := range records {
 		if r.Deleted {
-			due[r.Number] = !r.Kept && isOlder(r.written(), keep.Deleted)
-			continue
+			due[r.Number] = !r.Kept && !e.Keep.KeepsDeleted(r.Written(), e.now)
+		} else if snapshots = append(snapshots, r); r.Unpinned != 0 {
+			unpinned[r.Unpinned], unpinned[r.Number] = r.Written(), r.Written()
 		}
-		if previous != nil { // a clock that was behind has dated r too early
-			due[previous.Number] = isOlder(r.written(), keep.Versions) && isOlder(previous.written(), keep.Versions)
-		}
-		previous = r
 	}
-	return due
+	for i, next := range snapshots[1:] {
+		r := snapshots[i]
+		span := retention.Span{From: r.Time, To: next.Time, Ended: next.Written(), IsFirst: i == 0, Unpinned: unpinned[r.Number]}
+		if span.Ended.Before(r.Written()) { // a clock that was behind has dated next too early
+			span.Ended = r.Written()
+		}
+		due[r.Number] = !evictions[r.Time.UnixNano()] && !e.Keep.KeepsSnapshot(span, e.now)
+	}
+	leaving, err := e.leaving()
+	for _, number := range leaving { // the next run needs it, to know which files of the plain copy are ours
+		due[number] = false
+	}
+	return due, err
 }
 
 // expiry is one run of Expire.
 type expiry struct {
 	*session
+	ExpireOptions
 	livePages    map[Hash]bool
 	liveContents table.Table[struct{}]
 	swept        table.Table[struct{}]
@@ -127,6 +156,9 @@ func (e *expiry) isLive(h Hash) bool { return e.liveContents.Get(keyOf(h)) != ni
 
 // takeInventory leaves out what other programs have added to the plain copy: no record may come to rely on that.
 func (e *expiry) takeInventory() error {
+	if e.Offline {
+		return e.search(searchedAreas)
+	}
 	v, err := e.wholeView(e.newest)
 	if err = cmp.Or(err, e.yield(&v, nil)); err == nil { // probing the disk would need room
 		v.tree, err = e.forest.graft("", Hash{}, v.tree, e.claims)
@@ -139,13 +171,15 @@ func (e *expiry) takeInventory() error {
 
 // removeRecords renames them, so that a later run knows what is left to sweep.
 func (e *expiry) removeRecords(due map[uint64]bool) error {
+	if e.DryRun {
+		return nil
+	}
 	for i, name := range e.records {
 		if name.is(liveExtension) && due[name.number()] {
 			e.records[i] = recordName(strings.TrimSuffix(string(name), liveExtension) + goneExtension)
 			if err := e.root.Replace(e.recordPath(name), e.recordPath(e.records[i])); err != nil {
 				return err
 			}
-			e.done.Records = append(e.done.Records, name.number())
 		}
 	}
 	_, err := e.root.SyncDir(e.recordsDir)
@@ -154,11 +188,7 @@ func (e *expiry) removeRecords(due map[uint64]bool) error {
 
 // sweep unlinks only contents that an expired record names. Whatever else lies in the history stays, so the loss of records costs
 // no file.
-func (e *expiry) sweep() error {
-	gone, err := e.readRecords(e.records, goneExtension)
-	if err != nil && !errors.Is(err, ErrDamaged) {
-		return err
-	}
+func (e *expiry) sweep(gone []*Snapshot) error {
 	seen := maps.Clone(e.livePages)
 	for _, record := range gone {
 		for _, tree := range record.trees() {
@@ -166,6 +196,9 @@ func (e *expiry) sweep() error {
 				return err
 			}
 		}
+	}
+	if e.DryRun {
+		return nil
 	}
 	if err := e.sweepIncoming(); err != nil {
 		return err
@@ -224,8 +257,13 @@ func (e *expiry) remove(path string, h Hash, size int64) error {
 	if has, err := e.has(path, st, h, size); !has {
 		return err
 	}
+	if e.Freed != nil {
+		e.Freed(size)
+	}
+	if e.done.Files, e.done.Bytes = e.done.Files+1, e.done.Bytes+size; e.DryRun {
+		return nil
+	}
 	e.stamps.Withdraw(stampOf(path, *st))
-	e.done.Files, e.done.Bytes = e.done.Files+1, e.done.Bytes+size
 	return e.unlink(path)
 }
 

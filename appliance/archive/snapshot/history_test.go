@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
+	"signalbox/appliance/archive/snapshot/retention"
 	"signalbox/appliance/archive/snapshot/stamp"
 )
 
@@ -64,7 +65,7 @@ func TestCommitsAfterACheckoutOfASmallerBranchAreBackedUp(t *testing.T) {
 		t.Errorf("the last commit is %q, and snapshot %d is pinned", subject, newest.Pinned)
 	}
 	wantSame(t, "the plain copy", shown, r.dst)
-	wantEqual(t, "expired", r.expire(keepNothing).Records)
+	wantEqual(t, "expired", r.expire(keepNothing))
 	wantClean(t, testkit.Must(r.backup.Approve(t.Context(), newest.Number)))
 	wantSame(t, "after the approval", r.src, r.dst)
 }
@@ -128,18 +129,18 @@ func TestExpiry(t *testing.T) {
 	history := filepath.Join(r.dst, plain.historyDir)
 	put(t, history, "notes.txt", "not ours")
 
-	wantEqual(t, "expired for ever", r.expire(Retention{}).Records)
-	r.expire(Retention{Versions: 30 * day})
+	wantEqual(t, "expired for ever", r.expire(retention.Rule{}))
+	r.expire(retention.Rule{Versions: 30 * day})
 	wantEqual(t, "a version counts from when it was replaced", r.versions("edited"), "e1", "e2")
 	wantEqual(t, "versions", r.versions("dir/deleted"), "d2")
 
 	r.now = r.now.Add(-50 * day)
-	wantEqual(t, "expired by a clock that is behind", r.expire(keepNothing).Records)
+	wantEqual(t, "expired by a clock that is behind", r.expire(keepNothing))
 	r.now = r.now.Add(100 * day)
-	r.expire(Retention{Versions: 30 * day})
+	r.expire(retention.Rule{Versions: 30 * day})
 	wantEqual(t, "history", texts(t, history), "d2", "not ours")
 	wantEqual(t, "the last version", r.versions("dir/deleted"), "d2")
-	r.expire(Retention{Deleted: 30 * day})
+	r.expire(retention.Rule{Deleted: 30 * day})
 	wantEqual(t, "history", texts(t, history), "not ours")
 	wantEqual(t, "trees", []int{len(files(t, filepath.Join(r.dst, plain.treesDir)))}, 1)
 	wantSame(t, "the plain copy", r.src, r.dst)
@@ -155,7 +156,7 @@ func TestNothingExpiresWhileSomethingIsUnreadable(t *testing.T) {
 		r.runSafely()
 		r.write("a", "two")
 		put(t, r.dst, damage(r, r.runSafely()), "garbage")
-		if _, err := r.backup.Expire(t.Context(), keepNothing); !errors.Is(err, ErrDamaged) {
+		if _, err := r.backup.Expire(t.Context(), ExpireOptions{Keep: keepNothing}); !errors.Is(err, ErrDamaged) {
 			t.Errorf("%s: %v", name, err)
 		}
 		wantEqual(t, name, texts(t, filepath.Join(r.dst, plain.historyDir)), "one")
@@ -193,7 +194,7 @@ func TestEvictedFilesStayUntilTheyAreForgotten(t *testing.T) {
 		t.Fatalf("pinned %d, and the copy has %q", s.Pinned, shown)
 	}
 	wantFiles(t, r.extract(s), "note", "text", "films/3", "a reused name")
-	wantEqual(t, "versions", r.versions("films/3"), "a reused name", "film3")
+	wantEqual(t, "versions", r.versions("films/3"), "film3", "a reused name")
 
 	testkit.NoError(t, os.Remove(r.dst+"/films/5"))
 	if result := r.run(); result.Safe() {
@@ -203,7 +204,7 @@ func TestEvictedFilesStayUntilTheyAreForgotten(t *testing.T) {
 	}
 	wantClean(t, r.runWith(TakeOptions{Forget: []string{"job"}}))
 	wantSame(t, "the plain copy", r.src, r.dst)
-	r.expire(Retention{Versions: time.Nanosecond})
+	r.expire(retention.Rule{Versions: time.Nanosecond})
 	wantEqual(t, "a forgotten file", r.versions("films/4"), "film4")
 }
 

@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
+	"signalbox/appliance/archive/snapshot/retention"
 )
 
 // model backs up a directory that changes at random, and keeps a copy by cp of each state that it has recorded.
@@ -67,9 +68,9 @@ func (m *model) taking(scan *Scan) func() error {
 	}
 }
 
-func (m *model) expiring(keep Retention) func() error {
+func (m *model) expiring(keep retention.Rule) func() error {
 	return func() error {
-		_, err := m.backup.Expire(m.t.Context(), keep)
+		_, err := m.backup.Expire(m.t.Context(), ExpireOptions{Keep: keep})
 		return err
 	}
 }
@@ -132,7 +133,7 @@ func TestModel(t *testing.T) {
 				case 1:
 					_ = os.Remove(filepath.Join(m.dst, plain.stampsFile))
 				case 2:
-					m.killed(1+m.IntN(30), m.expiring(Retention{Versions: 6 * time.Hour, Deleted: 12 * time.Hour}))
+					m.killed(1+m.IntN(30), m.expiring(retention.Rule{Versions: 6 * time.Hour, Deleted: 12 * time.Hour}))
 				}
 			}
 			m.wantShown(what, scan)
@@ -247,7 +248,7 @@ func TestPowerCuts(t *testing.T) {
 					}
 				}
 				if round%4 == 3 {
-					cutDuring(60, m.expiring(Retention{Versions: 3 * time.Hour, Deleted: 3 * time.Hour}))
+					cutDuring(60, m.expiring(retention.Rule{Versions: 3 * time.Hour, Deleted: 3 * time.Hour}))
 				}
 				m.wantRestorable(what, 2)
 				m.wantShown(what, scan)

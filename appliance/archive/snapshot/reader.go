@@ -38,6 +38,17 @@ func (r *Reader) WithEvicted(ctx context.Context, s *Snapshot) (Hash, error) {
 	return r.forest(ctx).stack(append(s.evictedTrees(), s.Tree))
 }
 
+// Readable returns a tree of the directory dir without what its damaged pages list. Only this Reader has that tree.
+func (r *Reader) Readable(ctx context.Context, dir string, tree Hash, lost func(dir string)) (Hash, error) {
+	return r.forest(ctx).with(func(error) { lost(dir) }).merge(dir, tree, Hash{}, func(path string, e, _ *Entry) (*Entry, error) {
+		if !e.isDir() {
+			return e, nil
+		}
+		below, err := r.Readable(ctx, path, e.Hash, lost)
+		return withTree(e, below), err
+	})
+}
+
 func (r *Reader) workdir(ctx context.Context) *workdir {
 	if r.w == nil {
 		r.w = &workdir{root: r.disk, stamps: stamp.Load[Hash](r.disk, r.stampsFile),

@@ -26,7 +26,7 @@ type Snapshot struct {
 	Format int       `json:"format"`
 	Number uint64    `json:"number"` // orders the records of a destination, whatever its clock did
 	Parent uint64    `json:"parent,omitempty"`
-	Time   time.Time `json:"time"` // by the destination's clock
+	Time   time.Time `json:"time"` // by the destination's clock, with its offset from UTC
 	// In a snapshot, State.Tree has the parent's version of what could not be read.
 	State
 	UnreadCount int   `json:"unread_count,omitempty"`
@@ -37,6 +37,8 @@ type Snapshot struct {
 	Evictions []Eviction `json:"evictions,omitempty"`
 	// Pinned is the earlier snapshot that the plain copy stays at, because so much has changed since; 0 if it shows this one.
 	Pinned uint64 `json:"pinned,omitempty"`
+	// Unpinned is the snapshot that was pinned until this one.
+	Unpinned uint64 `json:"unpinned,omitempty"`
 	// Upstream has the numbers of the last records that were replicated from another destination.
 	Upstream Upstream `json:"upstream,omitzero"`
 	// Replicated is when this destination got the record, if Time is another's. Expiry goes by it.
@@ -70,8 +72,8 @@ func (s *Snapshot) evictedTrees() (trees []Hash) {
 	return trees
 }
 
-// written is by this destination's clock.
-func (s *Snapshot) written() time.Time { return cmp.Or(s.Replicated, s.Time) }
+// Written is by this destination's clock.
+func (s *Snapshot) Written() time.Time { return cmp.Or(s.Replicated, s.Time) }
 
 // A record's file is named NUMBER-CHECKSUM.KIND.json. The name of an expired one is as long, so that the rename needs no room.
 const (

@@ -117,7 +117,7 @@ func (x *replication) deleted(theirs *Snapshot) error {
 	if err := x.append(record); err != nil {
 		return err
 	}
-	x.reached.Deleted = theirs.Number
+	x.reached.Deleted, x.replicated = theirs.Number, append(x.replicated, record.Tree)
 	return x.shelve(record)
 }
 

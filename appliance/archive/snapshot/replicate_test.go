@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
+	"signalbox/appliance/archive/snapshot/retention"
 )
 
 func TestACopyOfACopyHasItsSnapshots(t *testing.T) {
@@ -28,7 +29,7 @@ func TestACopyOfACopyHasItsSnapshots(t *testing.T) {
 	r.remove("brief")
 	r.write("a", "two")
 	r.runSafely()
-	r.expire(Retention{Versions: time.Nanosecond})
+	r.expire(retention.Rule{Versions: time.Nanosecond})
 	put(t, r.dst, "foreign", "not in any snapshot")
 
 	newest := replicate()

@@ -17,6 +17,7 @@ import (
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
+	"signalbox/appliance/archive/snapshot/retention"
 )
 
 // plain has the paths of the backup without a name.
@@ -164,14 +165,18 @@ func (r *rig) restore(id string, o RestoreOptions) []Problem {
 	return failed
 }
 
-func (r *rig) expire(keep Retention) *Expired {
+// expire returns the numbers of the records that have gone.
+func (r *rig) expire(keep retention.Rule) (numbers []uint64) {
 	r.t.Helper()
-	done, err := r.backup.Expire(r.t.Context(), keep)
+	done, err := r.backup.Expire(r.t.Context(), ExpireOptions{Keep: keep})
 	testkit.NoError(r.t, err)
-	return done
+	for _, record := range done.Records {
+		numbers = append(numbers, record.Number)
+	}
+	return numbers
 }
 
-var keepNothing = Retention{Versions: time.Nanosecond, Deleted: time.Nanosecond}
+var keepNothing = retention.Rule{Versions: time.Nanosecond, Deleted: time.Nanosecond}
 
 func command(t testing.TB, name string, args ...string) string {
 	t.Helper()
@@ -323,7 +328,7 @@ func (r *rig) runCounting() (*Result, []string) {
 	return result, from.sent
 }
 
-var keepOnlyDeleted = Retention{Versions: time.Nanosecond}
+var keepOnlyDeleted = retention.Rule{Versions: time.Nanosecond}
 
 func (r *rig) wantUndamaged() {
 	r.t.Helper()

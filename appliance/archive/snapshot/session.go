@@ -46,11 +46,12 @@ type session struct {
 	records []recordName
 	newest  *Snapshot // nil: there is none
 
-	claims   pathSet
-	outside  func(path string, isDir bool) bool // nil: the run covers everything
-	checked  bool                               // the inventory has the plain copy
-	setAside []string
-	damage   error // the first damaged tree or record that was passed over
+	claims     pathSet
+	outside    func(path string, isDir bool) bool // nil: the run covers everything
+	checked    bool                               // the inventory has the plain copy
+	setAside   []string
+	replicated []Hash // the trees of the deleted files that were copied since the newest snapshot
+	damage     error  // the first damaged tree or record that was passed over
 }
 
 func (b *Backup) begin(ctx context.Context) (s *session, err error) {
@@ -63,7 +64,7 @@ func (b *Backup) begin(ctx context.Context) (s *session, err error) {
 	if b.Now != nil {
 		s.now = b.Now()
 	}
-	s.now, s.pages = s.now.UTC(), pageStore{w: s.workdir, forest: s.forest}
+	s.now, s.pages = s.now.Round(0), pageStore{w: s.workdir, forest: s.forest}
 	s.forest.tolerate = s.noteDamage
 	if err := s.takeLock(); err != nil {
 		s.close()
@@ -170,10 +171,13 @@ func (s *session) commit(next *Snapshot) error {
 	if s.newest != nil {
 		lost, err := s.forest.lostFiles(s.newest, next)
 		if next.Parent, next.Lost = s.newest.Number, lost; err == nil {
-			deleted, err = s.forest.deletedFiles(s.newest, next)
+			deleted, err = s.forest.deletedFiles(s.newest, next, s.replicated)
 		}
 		if err != nil {
 			return err
+		}
+		if next.Pinned != s.newest.Pinned {
+			next.Unpinned = s.newest.Pinned
 		}
 		if shown := cmp.Or(s.newest.Pinned, s.newest.Number); shown != next.Pinned {
 			if err := s.writeFile(s.leavingFile(shown), nil); err != nil {
@@ -193,7 +197,7 @@ func (s *session) commit(next *Snapshot) error {
 	if err := s.append(next); err != nil {
 		return err
 	}
-	s.newest = next
+	s.newest, s.replicated = next, nil
 	return nil
 }
 

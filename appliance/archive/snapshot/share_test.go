@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/appliancetest/sweep"
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/archive/files/pathrule"
+	"signalbox/appliance/archive/snapshot/retention"
 )
 
 // neighbour is another source whose backup has a name in the same root.
@@ -79,7 +80,7 @@ func TestANameIsThatOfOneDirectory(t *testing.T) {
 	for _, name := range []string{"a/b", "..", "line\nfeed"} {
 		r := neighbour(t, t.TempDir(), name)
 		_, failure := r.reader().Records()
-		if _, err := r.backup.Expire(t.Context(), Retention{}); err == nil || failure == nil || len(testkit.Must(os.ReadDir(r.dst))) > 0 {
+		if _, err := r.backup.Expire(t.Context(), ExpireOptions{Keep: retention.Rule{}}); err == nil || failure == nil || len(testkit.Must(os.ReadDir(r.dst))) > 0 {
 			t.Errorf("%q: %v, %v", name, err, failure)
 		}
 	}
@@ -169,7 +170,7 @@ func TestModelOfASharedRoot(t *testing.T) {
 			theirs := other.shownFiles()
 			scan := m.change(1 + m.IntN(30))
 			if m.killed(1+m.IntN(200), m.taking(scan)); m.IntN(3) == 0 {
-				m.killed(1+m.IntN(30), m.expiring(Retention{Versions: 3 * time.Hour, Deleted: 6 * time.Hour}))
+				m.killed(1+m.IntN(30), m.expiring(retention.Rule{Versions: 3 * time.Hour, Deleted: 6 * time.Hour}))
 			} else {
 				m.wantItsPartShown(what, scan)
 			}

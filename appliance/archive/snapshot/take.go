@@ -111,7 +111,7 @@ func (s *session) successor() *Snapshot {
 	if s.newest != nil {
 		*next = *s.newest
 	}
-	next.Time, next.Replicated = s.now, time.Time{}
+	next.Time, next.Replicated, next.Unpinned = s.now, time.Time{}, 0
 	return next
 }
 

@@ -307,7 +307,7 @@ func TestOneRunWritesAtATime(t *testing.T) {
 	r.write("a", "one")
 	other, asked := r.backupAt(r.dst), false
 	r.backup = r.backupAt(r.dst, beneathtest.At(beneath.OpCreate, plain.recordsDir+"/new", 1, func(string) error {
-		_, err := other.Expire(t.Context(), keepNothing)
+		_, err := other.Expire(t.Context(), ExpireOptions{Keep: keepNothing})
 		asked = errors.Is(err, ErrLocked)
 		return nil
 	}))

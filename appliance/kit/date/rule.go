@@ -14,6 +14,12 @@ func Behind(c clock.Clock) bool {
 	return ok && own.Read().Behind
 }
 
+// Doubted reports whether the machine's clock is far behind or far ahead.
+func Doubted(c clock.Clock) bool {
+	own, ok := c.(*Clock)
+	return Behind(c) || ok && own.Read().Ahead
+}
+
 // Machine returns the machine's clock, right or wrong. It is for comparing with file times and with the clocks of peers.
 func Machine(c clock.Clock) clock.Clock {
 	if own, ok := c.(*Clock); ok {

@@ -25,6 +25,9 @@ type Folder struct {
 	Restore *string   `json:"restore" doc:"While a change waits for approval: the command that undoes it"`
 	Advice  []string  `json:"advice" doc:"Sentences about a destination that is away, with the command for each case"`
 	Bytes   uint64    `json:"bytes"`
+
+	HistoryBytes *uint64 `json:"history_bytes" doc:"What old versions and deleted files take at the destination; null until it has reported that"`
+	Retention    *string `json:"retention" doc:"What the destination keeps, in words"`
 }
 
 // FolderCheck chooses the backups to run.

@@ -35,7 +35,8 @@ type PolicyRule struct {
 
 	Ignore              *[]string `json:"ignore,omitempty" check:"max=10000" limit:"eachbytes=4096,reserve=12582912" doc:"Patterns for files inside folders, in gitignore's syntax; absent: system litter in a new policy, otherwise unchanged"`
 	MaxAwaySeconds      int64     `json:"max_away_seconds,omitempty" check:"min=1" limit:"min=60" doc:"How long the daemons of on and to may be offline or without their disks before an alert"`
-	KeepVersionsSeconds int64     `json:"keep_versions_seconds,omitempty" check:"min=1" limit:"min=86400" doc:"How long replaced files are kept; absent: for ever"`
+	KeepVersionsSeconds int64     `json:"keep_versions_seconds,omitempty" check:"min=1" limit:"min=86400" doc:"How long replaced files are kept; absent: see thinning"`
+	Thinning            string    `json:"thinning,omitempty" check:"enum=on|new|off" doc:"Without keep_versions_seconds: thin out old versions, only those of backups that a destination does not have yet, or keep them for ever; absent: new in a policy that begins to refresh, otherwise unchanged"`
 	KeepDeletedSeconds  int64     `json:"keep_deleted_seconds,omitempty" check:"min=1" limit:"min=86400" doc:"How long the last version of a deleted file is kept; absent: for ever"`
 }
 

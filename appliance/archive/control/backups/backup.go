@@ -13,6 +13,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/archive/snapshot/retention"
 	"signalbox/store"
 )
 
@@ -37,8 +38,8 @@ type Policy struct {
 	Hours        string
 	KeepFree     uint64
 	ChangeLimit  int
-	KeepVersions time.Duration
-	KeepDeleted  time.Duration
+	// Retention is nil if the policy leaves it to the destination: a new backup thins out, and any other keeps what it has recorded.
+	Retention *retention.Rule
 }
 
 // Pair is the two ends of a backup, but for the daemon of its source, which is its policy's.
@@ -82,6 +83,8 @@ type Progress struct {
 	Listed string   `json:"listed,omitempty"`
 	Newest Snapshot `json:"newest,omitzero"`
 	Pinned Snapshot `json:"pinned,omitzero"`
+	// History is nil until the destination has reported it.
+	History *History `json:"history,omitempty"`
 	// Changes are the steps of the large change, and LaterChanges how many more large ones have followed it.
 	Changes      []Step `json:"changes,omitempty"`
 	LaterChanges int    `json:"later_changes,omitempty"`

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/types/known/durationpb"
-
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/kit/fault"
@@ -130,6 +128,9 @@ func (r *run) steps(ctx context.Context) error {
 		if hasNewBusy, err = r.take(open, source, way); err != nil {
 			if open.Err() != nil {
 				return errClosed
+			}
+			if detailOf(err).GetCode() == pb.ErrorCode_ERROR_CODE_NO_SPACE { // expiry needs none, and may make some
+				return cmp.Or(r.expire(ctx), err)
 			}
 			return err
 		}
@@ -306,9 +307,12 @@ func (r *run) take(ctx context.Context, source *pb.BackupSource, way passage) (h
 		return false, err
 	}
 	q := &pb.TakeSnapshot{Origin: origin, Source: source, Scope: r.scope(r.all), KeepFreeBytes: r.Policy.KeepFree, ChangeLimit: uint32(r.Policy.ChangeLimit),
-		AcceptMounts: r.AcceptMounts, Evicted: e.evicted, Forget: e.undone}
+		AcceptMounts: r.AcceptMounts, Evicted: e.evicted, Forget: e.undone, Retention: r.retention(r.all).Message()}
 	scanned := r.Scanned
-	report, err := r.write(ctx, &pb.BackupRequest{Operation: &pb.BackupRequest_Take{Take: q}}, func(p *Progress, report *pb.BackupReport) {
+	response, err := r.write(ctx, &pb.BackupRequest{Operation: &pb.BackupRequest_Take{Take: q}}, func(p *Progress, report *pb.BackupReport) {
+		if p.Revision != r.Policy.Revision { // a shorter retention applies at once
+			p.ExpiredAt = time.Time{}
+		}
 		p.Taken, p.Revision, p.EvictedThrough, p.AcceptMounts = scanned, r.Policy.Revision, e.through, p.AcceptMounts && !q.AcceptMounts
 		p.VerifiedAt = cmp.Or(p.VerifiedAt, scanned.At)
 		if p.Problems = problemsOf(report.GetProblems()); p.Problems[setAside].Count >= fewChanged {
@@ -319,7 +323,7 @@ func (r *run) take(ctx context.Context, source *pb.BackupSource, way passage) (h
 		}
 		p.noteBacklog()
 	})
-	for _, path := range report.GetBusy() {
+	for _, path := range response.GetReport().GetBusy() {
 		if !slices.Contains(r.busy, path) {
 			r.busy, hasNewBusy = append(slices.Clip(r.busy), path), true
 		}
@@ -349,38 +353,5 @@ func (r *run) approve(ctx context.Context) error {
 		})
 	}
 	r.isWanted = true // so that the other destinations need not wait for the next scan
-	return err
-}
-
-// expire runs once a day. Policies that write the same backup keep it for the longest of their times.
-func (r *run) expire(ctx context.Context) error {
-	versions, deleted := r.Policy.KeepVersions, r.Policy.KeepDeleted
-	longer := func(a, b time.Duration) time.Duration {
-		if a == 0 || b == 0 {
-			return 0
-		}
-		return max(a, b)
-	}
-	for _, other := range r.all {
-		if other.writesWith(r.Backup) {
-			versions, deleted = longer(versions, other.Policy.KeepVersions), longer(deleted, other.Policy.KeepDeleted)
-		}
-	}
-	if versions == 0 || r.after(r.ExpiredAt, day).After(r.o.Clock.Now()) || !r.o.MayExpire() {
-		return nil
-	}
-	q := &pb.ExpireSnapshots{KeepVersions: durationpb.New(versions)}
-	if deleted > 0 {
-		q.KeepDeleted = durationpb.New(deleted)
-	}
-	_, err := r.write(ctx, &pb.BackupRequest{Operation: &pb.BackupRequest_Expire{Expire: q}}, func(p *Progress, _ *pb.BackupReport) {
-		p.ExpiredAt = r.o.Clock.Now()
-	})
-	if detailOf(err).GetCode() == pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE { // a scrub repairs the history, or names what is lost
-		return r.update(ctx, r.Backup, func(_ *store.Tx, p *Progress) error {
-			p.ExpiredAt, p.ScrubWanted = r.o.Clock.Now(), p.Findings[versionLost].Count == 0
-			return nil
-		})
-	}
 	return err
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // write has the destination change the backup, and stores the result together with the rows of its snapshots.
-func (r *run) write(ctx context.Context, q *pb.BackupRequest, change func(*Progress, *pb.BackupReport)) (*pb.BackupReport, error) {
+func (r *run) write(ctx context.Context, q *pb.BackupRequest, change func(*Progress, *pb.BackupReport)) (*pb.BackupResponse, error) {
 	response, err := r.call(ctx, r.destination(), q)
 	if err != nil {
 		return nil, err
@@ -26,12 +26,11 @@ func (r *run) write(ctx context.Context, q *pb.BackupRequest, change func(*Progr
 			return nil, err
 		}
 	}
-	return report, r.update(ctx, r.Backup, func(tx *store.Tx, p *Progress) error {
+	return response, r.update(ctx, r.Backup, func(tx *store.Tx, p *Progress) error {
 		if err := cmp.Or(putSnapshot(tx, r.No, newest), r.replaceSnapshots(tx, all)); err != nil {
 			return err
 		}
-		// Expiry would have taken the first snapshot before the one that is missing.
-		if was := p.Newest; len(all) > 0 && all[0].Number == 1 && !slices.ContainsFunc(all, was.is) && was.Files > 0 {
+		if was := p.Newest; len(all) > 0 && was.Files > 0 && was.isLostFrom(all) {
 			p.LostHistory = was
 		}
 		if !newest.is(p.Newest) {
@@ -41,7 +40,7 @@ func (r *run) write(ctx context.Context, q *pb.BackupRequest, change func(*Progr
 			p.PinnedSince = time.Time{}
 		}
 		change(p, report)
-		p.Listed = response.GetSnapshotsSha256()
+		p.Listed, p.History = response.GetSnapshotsSha256(), historyOf(response.GetKept())
 		around, err := selectSnapshotsFrom(tx, r.No, newest.Pinned, stepsShown)
 		p.noteLargeChange(around, newest.Pinned, r.Policy.ChangeLimit)
 		return err
@@ -49,6 +48,14 @@ func (r *run) write(ctx context.Context, q *pb.BackupRequest, change func(*Progr
 }
 
 func (s Snapshot) is(other Snapshot) bool { return s.Number == other.Number && s.At.Equal(other.At) }
+
+// isLostFrom reports a snapshot that a list lacks, although it cannot have expired. Expiry by age takes the first one before it, and
+// thinning leaves its number unused between an earlier and a later one.
+func (s Snapshot) isLostFrom(all []Snapshot) bool {
+	next := slices.IndexFunc(all, func(other Snapshot) bool { return other.Number >= s.Number })
+	isThinned := next > 0 && all[next].Number > s.Number && all[next-1].At.Before(s.At)
+	return all[0].Number == 1 && !isThinned && !slices.ContainsFunc(all, s.is)
+}
 
 // replaceSnapshots writes only what differs, and nothing for nil.
 func (r *run) replaceSnapshots(tx *store.Tx, all []Snapshot) error {

@@ -212,7 +212,7 @@ func (j *judge) failure() {
 			j.add(Waiting, "", "", "%s", f.Message)
 		}
 	case f.IsFull:
-		j.add(AtRisk, NoSpace, "", "the destination has no space for the latest changes")
+		j.add(AtRisk, NoSpace, "", "the destination has no space for the latest changes%s", j.historyToFree())
 	case j.isRetrying():
 		j.add(Copying, "", "", "trying again: %s", f.Message)
 	default:
@@ -234,9 +234,9 @@ func (j *judge) unread() {
 	}
 	if p := j.Problems[noRoom]; p.Count > 0 && j.Policy.KeepFree > smallReserve {
 		j.add(AtRisk, NoSpace, fmt.Sprintf("%s --keep-free %dMiB", j.policyCommand("update"), smallReserve>>20),
-			"the destination has no space for %s beside the %s that stays free", p, human.Size(j.Policy.KeepFree))
+			"the destination has no space for %s beside the %s that stays free%s", p, human.Size(j.Policy.KeepFree), j.historyToFree())
 	} else if p.Count > 0 {
-		j.add(AtRisk, NoSpace, "", "the destination has no space for %s", p)
+		j.add(AtRisk, NoSpace, "", "the destination has no space for %s%s", p, j.historyToFree())
 	}
 	if p := j.Problems[unreadable]; p.Count > 0 {
 		j.add(AtRisk, Blocked, "", "%s cannot be read%s; give the daemon access, or add an ignore pattern to the policy", p, p.because())

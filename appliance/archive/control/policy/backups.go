@@ -37,7 +37,10 @@ func ForBackups(tx store.Reader) (map[int64]*backups.Policy, error) {
 		r := &p.Rule
 		all[p.No] = &backups.Policy{No: p.No, ID: p.ID, Name: p.Name, Revision: p.Revision, Enabled: p.Enabled, Paused: allPaused || b.Paused,
 			Source: r.Source, Directories: r.Backup, Selection: r.Selection, Ignore: r.Ignore, Every: r.Every, MaxUnchecked: r.MaxUnchecked(),
-			Hours: r.Hours, KeepFree: r.keepFree(), ChangeLimit: r.RefreshLimit, KeepVersions: r.KeepVersions, KeepDeleted: r.KeepDeleted}
+			Hours: r.Hours, KeepFree: r.keepFree(), ChangeLimit: r.RefreshLimit}
+		if r.Thinning != ThinNew {
+			all[p.No].Retention = new(r.retention())
+		}
 	}
 	return all, nil
 }

@@ -73,6 +73,8 @@ type Rule struct {
 	// KeepVersions is how long a replaced file is kept, and KeepDeleted how long the last version of a deleted one; 0: for ever.
 	KeepVersions time.Duration `json:"keep_versions,omitempty"`
 	KeepDeleted  time.Duration `json:"keep_deleted,omitempty"`
+	// Thinning applies without KeepVersions. Empty in a new rule: that of the policy so far, or ThinNew if it begins to refresh.
+	Thinning Thinning `json:"thinning,omitempty"`
 	// MaxAway is how long the daemons of On and To may be offline or without their disks before anybody is told.
 	MaxAway time.Duration `json:"max_away,omitempty"`
 	// ReviewEvictions is set by an upgrade after which the rule would evict more. Saving or enabling the policy clears it.
@@ -141,8 +143,8 @@ func (r *Rule) complete() error {
 		return fault.Field("keep_versions_seconds", "must be from a day to 100 years")
 	case r.KeepVersions != 0 && !r.Refresh:
 		return fault.Field("keep_versions_seconds", "applies only to a policy that refreshes its copies")
-	case r.KeepDeleted != 0 && (r.KeepVersions == 0 || r.KeepDeleted < r.KeepVersions || r.KeepDeleted > maxKeep):
-		return fault.Field("keep_deleted_seconds", "needs a time for which versions are kept, and must be from that to 100 years")
+	case r.KeepDeleted != 0 && (r.retention().KeepsAllVersions() || r.KeepDeleted < r.KeepVersions || r.KeepDeleted > maxKeep):
+		return fault.Field("keep_deleted_seconds", "needs thinning or a time for which versions are kept, and must be from that to 100 years")
 	case len(r.Selection.Names) > 0:
 		return fault.Field("select.names", "is for batches; a policy chooses by label, category, tracker or path")
 	case r.Copies < 1 || r.Copies > MaxCopies:
@@ -213,7 +215,10 @@ func (r *Rule) Text(name func(uuid.UUID) string) string {
 	if r.KeepVersions != 0 {
 		text += "; keep old versions for " + human.FlooredSpan(r.KeepVersions)
 	}
-	if r.KeepDeleted != 0 {
+	text += map[Thinning]string{ThinNew: "; thin out the old versions of new backups", ThinAll: "; thin out old versions"}[r.Thinning]
+	if r.KeepDeleted != 0 && r.Thinning == ThinAll {
+		text += " and keep deleted files for " + human.FlooredSpan(r.KeepDeleted)
+	} else if r.KeepDeleted != 0 {
 		text += " and deleted files for " + human.FlooredSpan(r.KeepDeleted)
 	}
 	if r.LeaveStopped {

@@ -16,6 +16,8 @@ func TestWhichChangesMayRemoveMore(t *testing.T) {
 	}{
 		"a backup gets more copies":      {backup, func(r *Rule) { r.Copies = 3 }, false},
 		"versions get a limit":           {backup, func(r *Rule) { r.KeepVersions = 90 * day }, true},
+		"versions are thinned out":       {backup, func(r *Rule) { r.Thinning = ThinAll }, true},
+		"thinning replaces a limit":      {limited, func(r *Rule) { r.KeepVersions, r.Thinning = 0, ThinAll }, true},
 		"a backup begins to evict":       {backup, func(r *Rule) { r.GiveUp = &GiveUp{} }, true},
 		"versions stay longer":           {limited, func(r *Rule) { r.KeepVersions = 60 * day }, false},
 		"versions stay shorter":          {limited, func(r *Rule) { r.KeepVersions = 29 * day }, true},

@@ -226,6 +226,7 @@ func (w *world) completeRule(p *Policy, r *Rule) error {
 	if r.Ignore == nil {
 		r.Ignore = p.Rule.Ignore
 	}
+	r.completeThinning(&p.Rule)
 	if err := cmp.Or(r.inheritBackup(&p.Rule), r.complete()); err != nil {
 		return err
 	}

@@ -22,7 +22,6 @@ import (
 	"signalbox/appliance/archive/snapshot"
 	"signalbox/appliance/archive/snapshot/migrate"
 	"signalbox/appliance/archive/wire/valid"
-	"signalbox/appliance/kit/date"
 )
 
 // write has the call's backup changed, while nothing else writes a backup in that root.
@@ -37,7 +36,7 @@ func (c *call) write(change func(*snapshot.Backup) (*pb.BackupReport, error)) (*
 	} else if pending {
 		return nil, backend.Fail("BUSY", "the old versions in %s are not migrated yet", c.root.Dir())
 	}
-	b := &snapshot.Backup{Root: c.root, Name: c.q.GetName(), Now: c.o.Clock.Now}
+	b := &snapshot.Backup{Root: c.root, Name: c.q.GetName(), Now: func() time.Time { return c.o.Clock.Now().Local() }}
 	if b.Name != "" {
 		torrents, err := c.torrents()
 		if err != nil {
@@ -51,7 +50,8 @@ func (c *call) write(change func(*snapshot.Backup) (*pb.BackupReport, error)) (*
 	}
 	names, err := snapshot.NewReader(c.root, b.Name).Names()
 	digest := func(names []string) string { return snapshot.Hash(sha256.Sum256(fmt.Append(nil, names))).String() }
-	return &pb.BackupResponse{Report: report, SnapshotsSha256: digest(names), EarlierSha256: digest(names[:max(len(names)-1, 0)])}, err
+	return &pb.BackupResponse{Report: report, Kept: c.describeHistory(), SnapshotsSha256: digest(names),
+		EarlierSha256: digest(names[:max(len(names)-1, 0)])}, err
 }
 
 func (c *call) take(q *pb.TakeSnapshot) (*pb.BackupResponse, error) {
@@ -73,6 +73,10 @@ func (c *call) take(q *pb.TakeSnapshot) (*pb.BackupResponse, error) {
 		if err := writeSource(c.root, b.Name, q.GetSource()); err != nil {
 			return nil, err
 		}
+		if err := c.recordRetention(q.GetRetention()); err != nil {
+			return nil, err
+		}
+		c.leaveInstructions()
 		return c.covering(func() (*snapshot.Result, error) {
 			if served.Records != nil {
 				return b.Replicate(c.ctx, served.Records, from)
@@ -107,18 +111,6 @@ func (c *call) approve(q *pb.ApproveSnapshot) (*pb.BackupResponse, error) {
 	return c.write(func(b *snapshot.Backup) (*pb.BackupReport, error) {
 		b.ChangeLimit = int(q.GetChangeLimit())
 		return c.covering(func() (*snapshot.Result, error) { return b.Approve(c.ctx, q.GetSeen()) })
-	})
-}
-
-func (c *call) expire(q *pb.ExpireSnapshots) (*pb.BackupResponse, error) {
-	return c.write(func(b *snapshot.Backup) (*pb.BackupReport, error) {
-		if date.Behind(c.o.Clock) {
-			return nil, nil
-		}
-		now := date.Cutoff(c.o.Clock, 0) // a clock that has jumped ahead is not believed
-		b.Now = func() time.Time { return now }
-		_, err := b.Expire(c.ctx, snapshot.Retention{Versions: q.GetKeepVersions().AsDuration(), Deleted: q.GetKeepDeleted().AsDuration()})
-		return nil, err
 	})
 }
 

@@ -19,6 +19,7 @@ import (
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/snapshot"
+	"signalbox/appliance/archive/snapshot/retention"
 )
 
 func first(name string) File { return file(name, "the first version of "+name+"\n") }
@@ -99,7 +100,7 @@ func TestExpiredVersionsAreNamedAsMissing(t *testing.T) {
 func TestEachLimitKeepsItsMeaning(t *testing.T) {
 	r := recorded(t, "fixed")
 	r.migrate(Facts{})
-	if done := r.expire(snapshot.Retention{Versions: time.Hour, Deleted: time.Hour}); len(done.Records) > 0 {
+	if done := r.expire(retention.Rule{Versions: time.Hour, Deleted: time.Hour}); len(done.Records) > 0 {
 		t.Fatalf("records %v have expired during a hold", done.Records)
 	}
 	testkit.Must(r.backup().Approve(t.Context(), r.asOf(later).Number))
@@ -112,10 +113,10 @@ func TestEachLimitKeepsItsMeaning(t *testing.T) {
 			}
 		}
 	}
-	r.expire(snapshot.Retention{Versions: time.Hour})
+	r.expire(retention.Rule{Versions: time.Hour})
 	r.wantNamed(last...)
 	wantGone(first("trips/rome.txt"), first("letters/cem.txt"), first("trips/2026/oslo.txt"))
-	r.expire(snapshot.Retention{Versions: time.Hour, Deleted: time.Hour})
+	r.expire(retention.Rule{Versions: time.Hour, Deleted: time.Hour})
 	wantGone(last...)
 	r.wantNamed(first("drafts/idea.txt"), first("todo.txt"), first("inbox/scans/form.txt")) // the release kept such folders for ever
 	r.wantNamed(first("videos/sea.txt"), first("videos/snow.txt"))                          // only their origin says that they are evicted
@@ -142,7 +143,7 @@ func TestFactsOutlastRunsAndExpiry(t *testing.T) {
 		t.Errorf("sent %q", sent)
 	}
 	r.now = r.now.Add(2 * time.Hour)
-	if done := r.expire(snapshot.Retention{Versions: time.Hour, Deleted: time.Hour}); done.Files == 0 {
+	if done := r.expire(retention.Rule{Versions: time.Hour, Deleted: time.Hour}); done.Files == 0 {
 		t.Error("nothing has expired")
 	}
 	r.wantNamed(todo, ben, file("sorted/idea.txt", "an idea\n"), file("cv.txt", "a first CV\n"), file("cv.txt", "a better CV\n"))
@@ -167,7 +168,7 @@ func TestADoubtfulFolderKeepsEverything(t *testing.T) {
 	testkit.NoError(t, os.Remove(r.src+"/letters/fay.txt"))
 	r.take()
 	r.now = r.now.Add(2 * time.Hour)
-	r.expire(snapshot.Retention{Versions: time.Hour, Deleted: time.Hour})
+	r.expire(retention.Rule{Versions: time.Hour, Deleted: time.Hour})
 	r.wantNamed(file("letters/fay.txt", "Dear fay\n"), file("letters/ben.txt", "Dear ben\n"), file("letters/ann.txt", "Dear ann\n"))
 	if shown := texts(t, r.dst); shown["letters/fay.txt"]+shown["letters/ben.txt"] != "" || r.version(file("cv.txt", "a first CV\n")) != nil {
 		t.Errorf("the plain copy has %q, or another folder's version has not expired", shown)

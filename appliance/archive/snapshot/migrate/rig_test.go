@@ -18,6 +18,7 @@ import (
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
 	"signalbox/appliance/archive/snapshot"
+	"signalbox/appliance/archive/snapshot/retention"
 )
 
 // rig is a destination of an earlier release.
@@ -272,6 +273,6 @@ func (r *rig) take() (*snapshot.Result, []string) {
 	return result, from.sent
 }
 
-func (r *rig) expire(keep snapshot.Retention) *snapshot.Expired {
-	return testkit.Must(r.backup().Expire(r.t.Context(), keep))
+func (r *rig) expire(keep retention.Rule) *snapshot.Expired {
+	return testkit.Must(r.backup().Expire(r.t.Context(), snapshot.ExpireOptions{Keep: keep}))
 }

@@ -36,7 +36,7 @@ var formats = byName([]named[format]{
 	{size(1, pathrule.MaxPath), `BackupScope.paths excludes BackupSource.directory StorageEntry.path`},
 	{size(1, 255), `RootRequest.machine RootRequest.directory`},
 	// Texts
-	{text, `backend_problem before_failure BackupProblem.detail BackupProblem.paths cache_warning FileUser.name
+	{text, `backend_problem before_failure BackupProblem.detail BackupProblem.paths cache_warning ExpiryReport.detail FileUser.name
 		GroupMember.name problem scrub_hours UnhashedResource.name warning WayResult.reason words`},
 	{size(1, MaxDetailValue), `files_beside links`},
 	{size(0, MaxErrorMessage), `ErrorDetail.message`},
@@ -69,7 +69,7 @@ var formats = byName([]named[format]{
 	{within(MinOutboundBytes, MaxOutboundBytes), `max_outbound_bytes`},
 	{within(MinOutboundEnvelopes, MaxOutboundEnvelopes), `max_outbound_envelopes`},
 	// Times, beside those of clocks and durations of up to a day
-	{fileTime, `added_at as_of first_mtime last_mtime mtime BackupQuery.since taken_at SnapshotFile.until`},
+	{fileTime, `added_at as_of first_mtime last_mtime mtime removed_times BackupQuery.since taken_at SnapshotFile.until`},
 	{duration(1, day), `command_retry heartbeat_interval offline_threshold reconnect_cap reconnect_initial
 		registration_deadline stable_reset`},
 	{duration(0, 90*day), `trash_retention`},
@@ -98,6 +98,7 @@ var longest = byName([]named[int]{
 	{MaxSearchMarks, `FileSearch.marks Sharing.marks`},
 	{MaxUnhashed, `Unhashed.resources`},
 	{archive.MaxBusyPaths, `busy`},
+	{archive.MaxExpiredTimes, `removed_times`},
 	{archive.MaxGroupMembers, `members TargetBaseline.group held_by`},
 	{archive.MaxOrigins, `origins`},
 	{archive.MaxProblemPaths, `BackupProblem.paths`},

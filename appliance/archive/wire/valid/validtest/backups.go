@@ -1,6 +1,10 @@
 package validtest
 
-import pb "signalbox/appliance/archive/archivepb"
+import (
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	pb "signalbox/appliance/archive/archivepb"
+)
 
 func snapshotInfo() *pb.SnapshotInfo {
 	return &pb.SnapshotInfo{Number: 9, TakenAt: at(20), Files: 3, Bytes: 4096, Pinned: 7, TreeSha256: Hash(31), LostFiles: 2, AsOf: at(20),
@@ -14,6 +18,10 @@ func snapshotFile() *pb.SnapshotFile {
 
 func backupSource() *pb.BackupSource {
 	return &pb.BackupSource{Daemon: "box", RootId: "docs", Directory: "/home/ana/Documents"}
+}
+
+func retention() *pb.Retention {
+	return &pb.Retention{KeepVersions: seconds(86400), KeepDeleted: seconds(172800), Thin: true}
 }
 
 // backupRequests has one of each operation.
@@ -31,9 +39,10 @@ func backupRequests() map[string]*pb.BackupRequest {
 			Scope: scope(), Scrub: &pb.ScrubPart{From: 512, BytesPerSecond: 1 << 20}, Busy: []string{"app.log"}}}},
 		"offer": {Operation: &pb.BackupRequest_Offer{Offer: &pb.OfferBackup{RouteId: UUID(4), Snapshot: snapshotInfo()}}},
 		"take": {Operation: &pb.BackupRequest_Take{Take: &pb.TakeSnapshot{Origin: origin(), Source: backupSource(), Scope: scope(), KeepFreeBytes: 1 << 30,
-			ChangeLimit: 50, AcceptMounts: true, Evicted: []*pb.EvictedFiles{{JobId: UUID(64), Path: "films"}}, Forget: []string{UUID(65)}}}},
+			ChangeLimit: 50, AcceptMounts: true, Evicted: []*pb.EvictedFiles{{JobId: UUID(64), Path: "films"}}, Forget: []string{UUID(65)},
+			Retention: retention()}}},
 		"approve": {Operation: &pb.BackupRequest_Approve{Approve: &pb.ApproveSnapshot{Seen: 9, ChangeLimit: 50}}},
-		"expire":  {Operation: &pb.BackupRequest_Expire{Expire: &pb.ExpireSnapshots{KeepVersions: seconds(86400), KeepDeleted: seconds(172800)}}},
+		"expire":  {Operation: &pb.BackupRequest_Expire{Expire: &pb.ExpireSnapshots{Retention: retention(), DryRun: true}}},
 		"scrub":   {Operation: &pb.BackupRequest_Scrub{Scrub: &pb.ScrubBackup{Repair: true, Part: &pb.ScrubPart{To: 512}, Origins: []*pb.BackupOrigin{origin()}}}},
 		"query": {Operation: &pb.BackupRequest_Query{Query: &pb.BackupQuery{Topic: pb.BackupTopic_BACKUP_TOPIC_VERSIONS, Path: "cv.txt", AsOf: at(21),
 			Offset: 50, Limit: 20, Since: at(19), Words: "tax 2025", WithNewest: true}}},
@@ -58,6 +67,8 @@ func backupResponse() *pb.BackupResponse {
 		BeforeFailure: "exit status 1",
 		Report:        &pb.BackupReport{Newest: snapshotInfo(), Problems: problems(), Busy: []string{"app.log"}},
 		Backups:       []*pb.StoredBackup{{RootId: "archive", Name: "box-docs", Source: backupSource()}}, UnmigratedRootIds: []string{"old"},
+		Kept: &pb.HistoryReport{Bytes: 12, Retention: retention(), Expired: &pb.ExpiryReport{Removed: 1, RemovedTimes: []*timestamppb.Timestamp{at(18)},
+			Remaining: 2, DeletedFiles: 3, Files: 4, Bytes: 5, Detail: "the clock is in doubt"}},
 		Snapshots: []*pb.SnapshotInfo{snapshotInfo()},
 		Files:     []*pb.SnapshotFile{snapshotFile()}, File: snapshotFile(), Warning: "a tree is damaged", Data: []byte("text"),
 		Restore: &pb.RestoreReport{Added: 1, Replaced: 2, Removed: 3, Touched: 4, Bytes: 12, Problems: problems(),
