@@ -63,6 +63,7 @@ var topCommands = map[string]struct {
 	"daemons":   {archiveGroup, archive.NewDaemonsCommand},
 	"inventory": {archiveGroup, archive.NewInventoryCommand},
 	"copies":    {archiveGroup, archive.NewCopiesCommand},
+	"snapshots": {archiveGroup, archive.NewSnapshotsCommand},
 	"versions":  {archiveGroup, archive.NewVersionsCommand},
 	"routes":    {archiveGroup, archive.NewRoutesCommand},
 	"jobs":      {archiveGroup, archive.NewJobsCommand},

@@ -22,6 +22,7 @@ func NewSnapshotsCommand(opts *cli.Options) *cobra.Command {
 		Short: "Browse and extract a backup's snapshots, also from its disk alone",
 		Long:  "Browse and extract the snapshots of a backup." + backupPathHelp,
 	}
+	cmd.AddCommand(newSnapshotsExtractCommand(opts), newSnapshotsVerifyCommand(opts), newSnapshotsPruneCommand(opts))
 	return cmd
 }
 
