@@ -15,7 +15,7 @@ import (
 var commonCommands = []string{
 	"tasks", "failures", "workers", "queues", "schedules", "brokers", "agents",
 	"rooms", "roomagents", "bridges",
-	"folders", "jobs", "copies", "versions", "daemons", "policies",
+	"folders", "snapshots", "jobs", "copies", "versions", "policies",
 	"users", "notifications", "backups",
 	"serve", "demo", "console", "status", "doctor", "help",
 }

@@ -54,9 +54,9 @@ var topics = []meaning{
 	{"sync mirror directory", "folders"},
 	{"machine node host device nas", "daemons"},
 	{"torrent resource", "inventory"},
-	{"file", "inventory, versions"},
-	{"snapshot", "versions, backups"},
-	{"diff", "versions list, schedules diff"},
+	{"file", "inventory, snapshots"},
+	{"diff", "snapshots diff, schedules diff"},
+	{"verify", "snapshots verify, copies scrub"},
 	{"forget", "folders remove, daemons forget"},
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net/http"
 	"os"
 	"path"
 	"path/filepath"
@@ -14,7 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance/archive/control/backups"
+	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/archive/snapshot"
@@ -22,11 +23,12 @@ import (
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
 	"signalbox/commands/cli"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
 func newSnapshotsExtractCommand(opts *cli.Options) *cobra.Command {
-	var asOf, into string
+	var asOf, into, from string
 	cmd := &cobra.Command{
 		Use:   "extract PATH [INSIDE...] --into DIRECTORY",
 		Short: "Copy the files of a snapshot into another directory",
@@ -51,16 +53,17 @@ whole backup needs a new or empty directory. If something is damaged, the rest i
 				return err
 			}
 			defer b.close()
-			x := &extraction{Options: opts, into: cli.Absolute(into)}
-			if at != "" {
-				x.asOf = at.Time()
+			holder, err := b.holder(cmd.Context(), opts, from)
+			if err != nil {
+				return err
 			}
+			x := &extraction{Options: opts, asOf: at, into: cli.Absolute(into)}
 			inside := args[1:]
 			if len(inside) == 0 {
 				inside = []string{""}
 			}
 			if b.local == nil {
-				return fault.New(fault.NotFound, "%s: %s", b.typed, b.noCopy)
+				return x.fromServer(cmd.Context(), b, inside, holder)
 			}
 			return x.fromCopy(cmd.Context(), b, inside)
 		},
@@ -68,23 +71,21 @@ whole backup needs a new or empty directory. If something is damaged, the rest i
 	cmd.Flags().StringVar(&asOf, "as-of", "", asOfHelp)
 	cmd.Flags().StringVar(&into, "into", "", "the directory that gets the files; it is created if it is missing")
 	_ = cmd.MarkFlagDirname("into")
+	addFromFlag(cmd, opts, &from)
 	return cmd
 }
 
 // extraction is one run of the command.
 type extraction struct {
 	*cli.Options
-	asOf time.Time
+	asOf shape.Timestamp
 	into string
 }
 
-// extractPart is a path in one snapshot. Its state's Unread has what is known to be damaged.
+// extractPart is a path in one snapshot, and where its files come from.
 type extractPart struct {
-	from  snapshot.Origin
-	path  string
-	state snapshot.State
-	asOf  time.Time
-	bytes uint64 // 0 if that is not known
+	history.Selection
+	from snapshot.Origin
 }
 
 func (x *extraction) fromCopy(ctx context.Context, b *backupPath, inside []string) error {
@@ -93,31 +94,79 @@ func (x *extraction) fromCopy(ctx context.Context, b *backupPath, inside []strin
 		return err
 	}
 	defer h.Close()
+	var asOf time.Time
+	if x.asOf != "" {
+		asOf = x.asOf.Time()
+	}
 	var parts []extractPart
 	for _, name := range inside {
 		below, err := pathInside(b.local.Path, name)
 		if err != nil {
 			return err
 		}
-		found, err := h.Find(below, x.asOf)
+		found, err := h.Find(below, asOf)
 		if err != nil {
 			return (&backupPath{typed: filepath.Join(b.typed, name)}).explain(err)
 		} else if len(found) > 1 {
 			return fault.New(fault.Conflict, "many files were replaced or removed at once, so choose a side: --as-of %s is before that, and --as-of %s is the newest",
-				backups.Moment(found[0].AsOf), backups.Moment(found[1].AsOf))
+				found[0].AsOf.Local().Format(time.RFC3339Nano), found[1].AsOf.Local().Format(time.RFC3339Nano))
 		}
-		part, err := readablePart(ctx, h, found[0])
+		selection, err := h.Select(found[0])
 		if err != nil {
 			return err
 		}
-		if parts = append(parts, part); part.path == "" && found[0].UnreadCount > 0 {
-			x.Out.Say("warning: that backup could not read %s; it has their earlier versions, if any", human.Count(found[0].UnreadCount, "path"))
+		parts = append(parts, extractPart{selection, h.Reader})
+	}
+	return x.extract(ctx, parts)
+}
+
+func (x *extraction) fromServer(ctx context.Context, b *backupPath, inside []string, holder shape.UUID) error {
+	var parts []extractPart
+	for _, name := range inside {
+		below, err := pathInside("", name)
+		if err != nil {
+			return err
 		}
+		one := *b
+		if below != "" {
+			one.remote = strings.TrimSuffix(b.remote, "/") + "/" + below
+		}
+		var page shape.SnapshotFilePage
+		q := shape.SnapshotFilesQuery{Daemon: holder, Limit: 1, AsOf: x.asOf}
+		if err := one.ask(ctx, x.Options, &q.Path, func() error {
+			return patiently(x.Client()).Get(ctx, snapshotsPath+"/files", bind.Values(q), &page)
+		}); err != nil {
+			return err
+		}
+		x.Warn(page.Warnings)
+		version := shape.SnapshotDownload{Path: page.File.FullPath, Daemon: shape.UUID(page.DaemonID), AsOf: x.asOf}
+		selection, err := remoteBackup(x.Client(), version).Selection(ctx)
+		if err != nil {
+			return err
+		}
+		version.AsOf = shape.At(selection.AsOf) // a run may take another snapshot meanwhile
+		parts = append(parts, extractPart{selection, remoteBackup(x.Client(), version)})
 	}
-	if err := x.extract(ctx, parts); err != nil || h.Damage == nil {
-		return err
+	return x.extract(ctx, parts)
+}
+
+// remoteBackup fetches through the server.
+func remoteBackup(c *cli.Client, version shape.SnapshotDownload) history.Remote {
+	return func(ctx context.Context, q *pb.FetchContents) (io.ReadCloser, error) {
+		body := shape.SnapshotFetch{SnapshotDownload: version, Pages: q.GetPagesSha256(), Verify: q.GetVerify()}
+		for _, f := range q.GetFiles() {
+			body.Files = append(body.Files, shape.WantedContent{Path: f.GetPath(), Bytes: int64(f.GetBytes()), SHA256: f.GetSha256()})
+		}
+		resp, err := c.Send(ctx, http.MethodPost, snapshotsPath+"/fetch", nil, body)
+		if err != nil {
+			return nil, err
+		} else if resp.StatusCode == http.StatusOK {
+			return resp.Body, nil
+		}
+		defer func() { _ = resp.Body.Close() }()
+		text, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10)) // the status alone makes an error too
+		return nil, c.Refusal(resp, text)
 	}
-	return cli.Exitf(cli.ExitFailed, "a part of the history was passed over, so there may have been a later version: %v", h.Damage)
 }
 
 // pathInside takes a name as it is typed, or as a listing prints it.
@@ -132,24 +181,6 @@ func pathInside(dir, name string) (string, error) {
 		return "", cli.Usagef("INSIDE: must be a path below PATH: %w", err)
 	}
 	return path.Join(dir, name), nil
-}
-
-// readablePart leaves out the directories whose trees are damaged, so that the others still come back.
-func readablePart(ctx context.Context, h *history.History, found *history.Found) (p extractPart, err error) {
-	p = extractPart{from: h.Reader, path: found.Path, state: h.State(found), asOf: found.AsOf, bytes: uint64(found.Entry.Size)}
-	if found.Entry.Kind != snapshot.Directory {
-		return p, nil
-	}
-	p.state.Tree, err = h.Reader.Readable(ctx, "", p.state.Tree, func(dir string) {
-		p.state.Unread = append(p.state.Unread, snapshot.Problem{Path: dir, Cause: snapshot.Damaged, Detail: "the list of its files is lost"})
-	})
-	p.state.Unread = slices.DeleteFunc(p.state.Unread, func(lost snapshot.Problem) bool {
-		return p.path != "" && !strings.HasPrefix(lost.Path+"/", p.path+"/")
-	})
-	if p.path == "" {
-		p.bytes = uint64(found.Bytes)
-	}
-	return p, err
 }
 
 // extracted is what the command prints.
@@ -173,20 +204,27 @@ func (x *extraction) extract(ctx context.Context, parts []extractPart) error {
 	progress := startProgress(x.Options, "extracting")
 	defer progress.stop()
 	out := extracted{Into: x.into, Problems: []snapshot.Problem{}}
+	damage := ""
 	for _, p := range parts {
-		progress.total.Add(p.bytes)
-		o := snapshot.RestoreOptions{Tree: p.state.Tree, Attrs: p.state.Attrs, AddOnly: true}
-		if p.path != "" {
-			o.Paths = []string{p.path}
+		if damage = cmp.Or(damage, p.Damage); p.Unread > 0 {
+			x.Out.Say("warning: that backup could not read %s; it has their earlier versions, if any", human.Count(p.Unread, "path"))
+		}
+		progress.total.Add(uint64(p.Bytes))
+		o := snapshot.RestoreOptions{Tree: p.State.Tree, Attrs: p.State.Attrs, AddOnly: true}
+		if p.Path != "" {
+			o.Paths = []string{p.Path}
 		}
 		failed, err := snapshot.Extract(ctx, countedOrigin{p.from, progress}, o, root)
 		if err != nil {
 			return err
 		}
-		out.Paths, out.Problems = append(out.Paths, extractedPath{p.path, shape.Time(p.asOf)}), slices.Concat(out.Problems, p.state.Unread, failed)
+		out.Paths, out.Problems = append(out.Paths, extractedPath{p.Path, shape.Time(p.AsOf)}), slices.Concat(out.Problems, p.State.Unread, failed)
 	}
 	progress.stop()
-	return x.report(out)
+	if err := x.report(out); err != nil || damage == "" {
+		return err
+	}
+	return cli.Exitf(cli.ExitFailed, "a part of the history was passed over, so there may have been a later version: %s", damage)
 }
 
 // openTarget creates the directory only if all parts have room in it.
@@ -195,7 +233,7 @@ func (x *extraction) openTarget(ctx context.Context, parts []extractPart) (*bene
 		return nil, errors.Join(cli.Usagef("--into: %s is inside the copy of a backup; choose another directory", x.into), c.Root.Close())
 	}
 	for _, p := range parts {
-		if taken := x.inTheWay(p.path); taken != "" {
+		if taken := x.inTheWay(p.Path); taken != "" {
 			return nil, fault.New(fault.Conflict, "%q exists, and nothing is overwritten; choose a new or empty directory for --into", taken)
 		}
 	}
@@ -226,7 +264,7 @@ func (x *extraction) report(out extracted) error {
 	missing := slices.DeleteFunc(slices.Clone(out.Problems), func(p snapshot.Problem) bool { return p.Cause == snapshot.Inexact })
 	err := x.Print(cli.Doc("extracted", out), func() error {
 		for _, p := range out.Paths {
-			x.Out.Text("extracted the snapshot of %s to %s", backups.Moment(p.AsOf.Std()), cli.OneLine(filepath.Join(x.into, p.Path)))
+			x.Out.Text("extracted the snapshot of %s to %s", x.Out.Exact(p.AsOf), cli.OneLine(filepath.Join(x.into, p.Path)))
 		}
 		if i := slices.IndexFunc(out.Problems, func(p snapshot.Problem) bool { return p.Cause == snapshot.Inexact }); i >= 0 {
 			x.Out.Say("warning: %s did not get all attributes, which may need root or another file system; for %s, %s",

@@ -64,15 +64,8 @@ func openWholeBackup(ctx context.Context, o *cli.Options, typed, from string) (b
 	if b, err = openBackupPath(ctx, typed); err != nil {
 		return nil, whole, err
 	}
-	switch {
-	case b.local == nil:
-		if whole.Path = typedPath(typed); cli.Exists(typed) {
-			whole.Path = cli.Absolute(typed)
-		}
-		whole.Daemon, err = holderID(ctx, o.Client(), from)
-	case from != "":
-		err = cli.Usagef("--from: is for a backed-up directory, and %s is a copy", typed)
-	case b.local.Path != "":
+	whole.Path = b.remote
+	if whole.Daemon, err = b.holder(ctx, o, from); err == nil && b.local != nil && b.local.Path != "" {
 		err = cli.Usagef("PATH: must be a whole backup, such as %s", human.ShellWord(topOf(b.local)))
 	}
 	if err != nil {

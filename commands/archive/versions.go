@@ -71,7 +71,7 @@ func showVersions(o *cli.Options, page *shape.VersionPage) error {
 		if v.Deleted {
 			then = "deleted"
 		}
-		rows = append(rows, []string{v.Path, sizeText(v.Bytes), o.Out.When(v.Mtime), o.Out.When(&v.Until), then, v.Daemon})
+		rows = append(rows, []string{v.Path, sizeText(v.Bytes), o.Out.When(v.Mtime), o.Out.Exact(v.Until), then, v.Daemon})
 	}
 	if err := o.Out.Table([]string{"PATH", "SIZE", "MODIFIED", "UNTIL", "THEN", "AT"}, rows); err != nil {
 		return err

@@ -62,7 +62,7 @@ A preview is shown first. The restore starts after you confirm, or with --yes.`,
 	f.StringVar(&asOf, "as-of", "", asOfHelp)
 	f.BoolVar(&body.Beside, "beside", false, "restore into a new directory beside the folder")
 	f.BoolVar(&body.Delete, "delete", false, "also take away the files and folders that did not exist at that time")
-	f.StringVar(&from, "from", "", "the destination, as MACHINE:PATH or either part, or the daemon with the copy (default: the one with the latest snapshot)")
+	addFromFlag(cmd, opts, &from)
 	f.StringVar(&to, "to", "", "the daemon to restore to (default: the source of the copy)")
 	f.StringVar(&body.Root, "root", "", "content root there (default: that of the folder, or the only one)")
 	f.BoolVar(&run.dryRun, "dry-run", false, "stop after the preview")
@@ -71,7 +71,6 @@ A preview is shown first. The restore starts after you confirm, or with --yes.`,
 	f.BoolVar(&run.watch, "watch", false, "wait until the files are back; the exit code shows the outcome")
 	run.confirm.Add(cmd)
 	cmd.MarkFlagsMutuallyExclusive("beside", "delete")
-	_ = cmd.RegisterFlagCompletionFunc("from", completeDaemons(opts))
 	_ = cmd.RegisterFlagCompletionFunc("to", completeDaemons(opts))
 	return cmd
 }
@@ -183,7 +182,7 @@ func endRestore(o *cli.Options, r cli.Record[shape.Restore]) error {
 
 func (run *restoreRun) showPreview(o *cli.Options, r *shape.Restore) error {
 	for _, p := range r.Parts {
-		facts := [][2]string{{"restore", p.Name}, {"snapshot", o.Out.When(&p.AsOf) + ", at " + p.From.Name}, {"into", p.To.Name + ":" + p.Root}}
+		facts := [][2]string{{"restore", p.Name}, {"snapshot", o.Out.Exact(p.AsOf) + ", at " + p.From.Name}, {"into", p.To.Name + ":" + p.Root}}
 		if r.Beside != nil {
 			facts[2][1] += "/" + *r.Beside
 		}
@@ -266,6 +265,10 @@ func givenFlags(cmd *cobra.Command, names ...string) (text string) {
 
 // parseAsOf reads a time without an offset as local, since tables show times so.
 func parseAsOf(text string, now time.Time) (shape.Timestamp, error) {
+	return parseTimeFlag("--as-of", text, now)
+}
+
+func parseTimeFlag(flag, text string, now time.Time) (shape.Timestamp, error) {
 	if text == "" {
 		return "", nil
 	}
@@ -274,7 +277,7 @@ func parseAsOf(text string, now time.Time) (shape.Timestamp, error) {
 	}
 	t, err := input.AsOfNear(text, now)
 	if err != nil {
-		return "", cli.Usagef("--as-of: must be yesterday, a date such as 2026-06-01, a time such as '2026-06-01 14:30' or a duration such as 3d, got %q", text)
+		return "", cli.Usagef("%s: must be yesterday, a date such as 2026-06-01, a time such as '2026-06-01 14:30' or a duration such as 3d, got %q", flag, text)
 	}
 	return shape.At(t), nil
 }

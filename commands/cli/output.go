@@ -170,6 +170,20 @@ func (p *Printer) When(t *shape.Time) string {
 	return p.LocalOr(t.Std().UTC(), wireTime)
 }
 
+// Exact formats a local time that a flag reads back as the same instant. When piped it is one word, with its offset.
+func (p *Printer) Exact(t shape.Time) string {
+	local := t.Std().In(p.opts.Now().Location())
+	if !p.Stdio.IsTerminal {
+		return local.Format(time.RFC3339Nano)
+	}
+	layout := time.DateTime + ".999999999"
+	_, before := local.Add(-2 * time.Hour).Zone()
+	if _, after := local.Add(2 * time.Hour).Zone(); after < before { // the clocks go back, and show an hour twice
+		layout += "Z07:00"
+	}
+	return local.Format(layout)
+}
+
 // WhenIn formats a time of a schedule. A terminal shows it in the schedule's zone, where it agrees with the cron expression.
 func (p *Printer) WhenIn(t *shape.Time, zone string) string {
 	if location, err := input.Zone(zone); err == nil && p.Stdio.IsTerminal && t != nil {

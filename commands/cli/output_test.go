@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/kit/input"
 	"signalbox/transport/api/shape"
 )
 
@@ -21,6 +22,28 @@ func TestTablesShowLocalTimesOnATerminalOnly(t *testing.T) {
 		out.Reset()
 		if err := o.Out.document(Doc("at", at)); err != nil || !strings.Contains(out.String(), `"2030-01-02T23:04:05.678901Z"`) {
 			t.Errorf("terminal %t: JSON %q, %v; want the time in UTC", terminal, &out, err)
+		}
+	}
+}
+
+func TestAnExactTimeIsReadBack(t *testing.T) {
+	t.Parallel()
+	berlin, err := input.Zone("Europe/Berlin")
+	if err != nil {
+		t.Fatal(err)
+	}
+	repeated := time.Date(2025, 10, 26, 0, 30, 5, 0, time.UTC)
+	for want, at := range map[string]time.Time{
+		"2025-10-26 02:30:05+02:00":  repeated,
+		"2025-10-26 02:30:05+01:00":  repeated.Add(time.Hour),
+		"2025-10-27 01:30:05":        repeated.Add(24 * time.Hour),
+		"2025-10-27 01:30:05.000001": repeated.Add(24*time.Hour + time.Microsecond),
+	} {
+		o := NewOptions(Stdio{IsTerminal: true}, Assets{})
+		o.Now = func() time.Time { return at.In(berlin) }
+		got := o.Out.Exact(shape.Time(at))
+		if back, err := input.AsOfNear(got, o.Now()); got != want || !back.Equal(at) {
+			t.Errorf("%s is printed as %s, and read as %s: %v", want, got, back, err)
 		}
 	}
 }

@@ -33,7 +33,7 @@ func (a *API) downloadSnapshotFile(c *call, in shape.SnapshotDownload) (out writ
 		return out, err
 	}
 	if l.File.GetSha256() == "" {
-		return out, fault.Field("path", "must be a file; `signalbox snapshots extract` gets directories and links")
+		return out, fault.Field("path", "must be a file; `signalbox snapshots extract PATH --into DIRECTORY` gets directories and links")
 	}
 	if err := a.auditDownload(c, l, 1, l.File.GetBytes()); err != nil {
 		return out, err
@@ -49,7 +49,7 @@ func (a *API) fetchSnapshotContents(c *call, in shape.SnapshotFetch) (out writte
 		q.Files, bytes = append(q.Files, &pb.SnapshotFile{Path: f.Path, Bytes: uint64(f.Bytes), Sha256: f.SHA256}), bytes+uint64(f.Bytes)
 	}
 	if err := valid.Message(q); err != nil {
-		return out, valid.AsError(err).Fault()
+		return out, fault.Field(strings.Replace(valid.AsError(err).Field, "pages_sha256", "pages", 1), "%s", valid.AsError(err).Rule)
 	}
 	l, err := a.locateVersion(c, in.SnapshotDownload)
 	if err == nil && len(q.Files) > 0 {

@@ -27,7 +27,7 @@ func snapshotRoutes() []route {
 			op:    withQuery[shape.SnapshotSearchQuery, shape.SnapshotFilePage]((*API).searchSnapshots),
 			about: "Find names in all snapshots, also those of deleted files. Each path is listed once, in its last version."},
 		route{at: "GET " + base + "/versions", id: "listSnapshotVersions", also: unreachable,
-			op:    withQuery[shape.SnapshotsQuery, shape.SnapshotFilePage]((*API).listSnapshotVersions),
+			op:    withQuery[shape.SnapshotVersionsQuery, shape.SnapshotFilePage]((*API).listSnapshotVersions),
 			about: "List the versions of a file, or of all files in a directory, the newest included."},
 		route{at: "GET " + base + "/download", id: "downloadSnapshotFile", asWrite: true, forms: file, also: []int{429},
 			op: withQuery[shape.SnapshotDownload, written[none]]((*API).downloadSnapshotFile),
@@ -35,7 +35,7 @@ func snapshotRoutes() []route {
 				"snapshot, the response is 409 or ends before its Content-Length."},
 		route{at: "POST " + base + "/fetch", id: "fetchSnapshotContents", forms: file, also: []int{429},
 			op: withBody[shape.SnapshotFetch, written[none]]((*API).fetchSnapshotContents),
-			about: "Fetch trees and contents by their hashes, as `signalbox snapshots extract` does. The client verifies them. The response has " +
+			about: "Fetch trees and contents by their hashes, as `snapshots extract` does. The client verifies them. The response has " +
 				"an item for each page and file, or without any the JSON of the state that has the path. An item is frames: an offset in 8 bytes, " +
 				"a length in 4, both big-endian, and the data. The last has the offset -1, and the text of the item's error if there is one."},
 	)
@@ -60,12 +60,13 @@ func (a *API) locate(c *call, p shape.BackupPath, asOf shape.Timestamp) (*backup
 }
 
 // askBackup sends a query to the destination that has the path as of a time.
-func askBackup[P any](a *API, c *call, p shape.BackupPath, asOf shape.Timestamp, q *pb.BackupQuery,
+func askBackup[P any](a *API, c *call, in shape.BackupQuery, asOf shape.Timestamp,
 	show func(shape.BackupPlace, *pb.BackupQuery, *pb.BackupResponse) P) (out P, err error) {
-	l, err := a.locate(c, p, asOf)
+	l, err := a.locate(c, in.Paging().BackupPath, asOf)
 	if err != nil {
 		return out, err
 	}
+	q := in.Message()
 	q.Limit = uint64(a.pageLimit(int64(q.Limit)))
 	r, err := l.Query(c.Context(), q)
 	if err != nil {
@@ -79,13 +80,11 @@ func askBackup[P any](a *API, c *call, p shape.BackupPath, asOf shape.Timestamp,
 }
 
 func (a *API) listSnapshots(c *call, in shape.SnapshotsQuery) (shape.SnapshotPage, error) {
-	return askBackup(a, c, in.BackupPath, "", in.Message(pb.BackupTopic_BACKUP_TOPIC_LOG), shape.BackupPlace.Snapshots)
+	return askBackup(a, c, &in, "", shape.BackupPlace.Snapshots)
 }
 
 func (a *API) listSnapshotFiles(c *call, in shape.SnapshotFilesQuery) (shape.SnapshotFilePage, error) {
-	q := in.Message(pb.BackupTopic_BACKUP_TOPIC_FILES)
-	q.AsOf = in.AsOf.Message()
-	return askBackup(a, c, in.BackupPath, in.AsOf, q, shape.BackupPlace.Files)
+	return askBackup(a, c, &in, in.AsOf, shape.BackupPlace.Files)
 }
 
 func (a *API) listSnapshotChanges(c *call, in shape.SnapshotChangesQuery) (out shape.SnapshotFilePage, err error) {
@@ -95,19 +94,16 @@ func (a *API) listSnapshotChanges(c *call, in shape.SnapshotChangesQuery) (out s
 	if _, err := checkTime("since", in.Since); err != nil {
 		return out, err
 	}
-	q := in.Message(pb.BackupTopic_BACKUP_TOPIC_CHANGES)
-	q.AsOf, q.Since = in.AsOf.Message(), in.Since.Message()
-	return askBackup(a, c, in.BackupPath, "", q, shape.BackupPlace.Files) // either side may lack the path
+	return askBackup(a, c, &in, "", shape.BackupPlace.Files) // either side may lack the path
 }
 
 func (a *API) searchSnapshots(c *call, in shape.SnapshotSearchQuery) (out shape.SnapshotFilePage, err error) {
-	q := in.Message(pb.BackupTopic_BACKUP_TOPIC_SEARCH)
-	if q.Words = strings.ToValidUTF8(strings.TrimSpace(in.Q), "\uFFFD"); q.Words == "" {
+	if strings.TrimSpace(in.Q) == "" {
 		return out, fault.Field("q", "is required")
 	}
-	return askBackup(a, c, in.BackupPath, "", q, shape.BackupPlace.Files)
+	return askBackup(a, c, &in, "", shape.BackupPlace.Files)
 }
 
-func (a *API) listSnapshotVersions(c *call, in shape.SnapshotsQuery) (shape.SnapshotFilePage, error) {
-	return askBackup(a, c, in.BackupPath, "", in.Message(pb.BackupTopic_BACKUP_TOPIC_VERSIONS), shape.BackupPlace.Files)
+func (a *API) listSnapshotVersions(c *call, in shape.SnapshotVersionsQuery) (shape.SnapshotFilePage, error) {
+	return askBackup(a, c, &in, "", shape.BackupPlace.Files)
 }

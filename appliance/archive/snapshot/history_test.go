@@ -363,10 +363,10 @@ func TestDiff(t *testing.T) {
 	r.write("edited", "5", "new-name", "3")
 	var found []string
 	testkit.NoError(t, r.reader().Diff(t.Context(), before.Tree, r.runSafely().Tree, func(c Change) error {
-		found = append(found, fmt.Sprintf("%s %v %v %s", c.Path, c.Was != nil, c.Is != nil, c.RenamedFrom))
+		found = append(found, fmt.Sprintf("%s %v %v", c.Path, c.Was != nil, c.Is != nil))
 		return nil
 	}))
-	wantEqual(t, "changes", found, "deleted true false ", "edited true true ", "new-name false true old-name", "old-name true false ")
+	wantEqual(t, "changes", found, "deleted true false", "edited true true", "new-name false true", "old-name true false")
 }
 
 func TestExpiryDoesNotRelyOnAUsersOwnFile(t *testing.T) {

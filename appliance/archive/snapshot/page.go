@@ -72,8 +72,7 @@ func (d *decoder) take(n uint64) (text string) {
 }
 
 func (d *decoder) number(limit uint64) uint64 {
-	var buf [binary.MaxVarintLen64]byte
-	n, size := binary.Uvarint(buf[:copy(buf[:], d.rest)])
+	n, size := binary.Uvarint([]byte(d.rest[:min(len(d.rest), binary.MaxVarintLen64)])) // the compiler makes no copy of it
 	if size <= 0 || n > limit {
 		d.failed = true
 		return 0

@@ -93,8 +93,6 @@ func (r *Reader) Lookup(ctx context.Context, tree Hash, path string) (*Entry, er
 type Change struct {
 	Path    string
 	Was, Is *Entry // nil: there is none
-	// RenamedFrom is a path that has lost the content which this one has got.
-	RenamedFrom string
 }
 
 // Diff visits every path whose entries differ between two trees, but for directories that differ only below.
@@ -103,27 +101,11 @@ func (r *Reader) Diff(ctx context.Context, was, is Hash, visit func(Change) erro
 }
 
 func (f *forest) diff(was, is Hash, visit func(Change) error) error {
-	var left inventory
-	err := f.changes("", was, is, func(path string, a, b *Entry) error {
-		if a.hasContent() && (b == nil || b.Hash != a.Hash) {
-			left.shown.Add(keyOf(a.Hash), left.location(path))
-		}
-		return nil
-	})
-	if err != nil {
-		return err
-	}
 	return f.changes("", was, is, func(path string, a, b *Entry) error {
-		c := Change{Path: path, Was: a, Is: b}
 		if a.isDir() && b.isDir() && a.Attrs == b.Attrs {
 			return nil
 		}
-		if b.hasContent() && (a == nil || a.Hash != b.Hash) {
-			if from, found := left.shown.Pop(keyOf(b.Hash)); found {
-				c.RenamedFrom = left.path(from)
-			}
-		}
-		return visit(c)
+		return visit(Change{Path: path, Was: a, Is: b})
 	})
 }
 

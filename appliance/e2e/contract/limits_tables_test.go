@@ -34,6 +34,8 @@ var bodies = fieldTable{
 	{"PATCH /projects/{slug}/rules/", "body", `{"trigger":"task_failed","action":"retry","task":null,"queue":null,"engine":null,` +
 		`"exception":null,"message":null,"times":null,"backoff":null,"agent":null,"failures":null,"within":null,"depth":null,"for":null,"grow_by":null,"ceiling":null}`},
 	{"PATCH /projects/{other}", "body", `{"allowed_schedulers":null}`},
+	{"/snapshots/fetch", "body", `{"path":"nothing","pages":["` + strings.Repeat("a", 64) + `"],` +
+		`"files":[{"path":"a","bytes":1,"sha256":"` + strings.Repeat("a", 64) + `"}]}`},
 }
 
 // formats are patterns (see pad) for texts that do not allow every character. An empty one allows all.
@@ -57,7 +59,8 @@ var formats = fieldTable{
 	{"/archive/folders", "to.path", "/to/%a"},
 	{"/archive/versions", "path", "%a"},
 	{"/archive/restores", "path", "%a"},
-	{"/archive/snapshots", "path", "%a"},
+	{"/archive/snapshots", "path files.0.path", "%a"},
+	{"/archive/snapshots", "pages.0 files.0.sha256", "#"},
 	{"", "path", "{dir}/%a"},
 	{"", "scopes.0", "tasks:read"},
 	{"", "ids.0", "{unknown}"},

@@ -43,6 +43,9 @@ type SnapshotSearchQuery struct {
 	Q string `json:"q" check:"required,max=255" doc:"Words that the name has, in any case. One with a slash is looked for in the whole path"`
 }
 
+// SnapshotVersionsQuery asks for the versions of files.
+type SnapshotVersionsQuery struct{ SnapshotsQuery }
+
 // SnapshotDownload names a version.
 type SnapshotDownload struct {
 	BackupPath
@@ -126,9 +129,49 @@ type SnapshotFilePage struct {
 
 // The rest converts to and from the messages of a destination, for the server and for a command that reads the disk itself.
 
-// Message is the query for a topic.
-func (q SnapshotsQuery) Message(topic pb.BackupTopic) *pb.BackupQuery {
-	return &pb.BackupQuery{Topic: topic, Offset: uint64(max(q.Cursor.Or(0), 0)), Limit: uint64(q.Limit), WithNewest: true}
+// BackupQuery is a pointer to one of the queries above.
+type BackupQuery interface {
+	Paging() *SnapshotsQuery
+	// Message lacks the path.
+	Message() *pb.BackupQuery
+}
+
+// Paging implements BackupQuery.
+func (q *SnapshotsQuery) Paging() *SnapshotsQuery { return q }
+
+func (q *SnapshotsQuery) about(topic pb.BackupTopic) *pb.BackupQuery {
+	return &pb.BackupQuery{Topic: topic, Offset: uint64(max(q.Cursor.Or(0), 0)), Limit: uint64(q.Limit)}
+}
+
+// Message implements BackupQuery.
+func (q *SnapshotsQuery) Message() *pb.BackupQuery { return q.about(pb.BackupTopic_BACKUP_TOPIC_LOG) }
+
+// Message implements BackupQuery.
+func (q *SnapshotFilesQuery) Message() *pb.BackupQuery {
+	m := q.about(pb.BackupTopic_BACKUP_TOPIC_FILES)
+	m.AsOf = q.AsOf.Message()
+	return m
+}
+
+// Message implements BackupQuery.
+func (q *SnapshotChangesQuery) Message() *pb.BackupQuery {
+	m := q.about(pb.BackupTopic_BACKUP_TOPIC_CHANGES)
+	m.AsOf, m.Since = q.AsOf.Message(), q.Since.Message()
+	return m
+}
+
+// Message implements BackupQuery.
+func (q *SnapshotSearchQuery) Message() *pb.BackupQuery {
+	m := q.about(pb.BackupTopic_BACKUP_TOPIC_SEARCH)
+	m.Words = strings.ToValidUTF8(q.Q, "\uFFFD")
+	return m
+}
+
+// Message implements BackupQuery.
+func (q *SnapshotVersionsQuery) Message() *pb.BackupQuery {
+	m := q.about(pb.BackupTopic_BACKUP_TOPIC_VERSIONS)
+	m.WithNewest = true
+	return m
 }
 
 // Message is nil for an absent time.

@@ -69,6 +69,9 @@ func (s *Service) Plan(ctx context.Context, q Request) (*Restore, error) {
 			}
 		}
 		r.Parts = append(r.Parts, part)
+		if why := from.GetWarning(); why != "" {
+			r.Warnings = append(r.Warnings, "a part of the history was passed over, so there may have been a later version: "+why)
+		}
 		if later := slices.MaxFunc(copies, byTime); byTime(later, from) > 0 {
 			r.Warnings = append(r.Warnings, fmt.Sprintf("%s has a later snapshot of %s, which may be damaged or empty; `--from %s` takes that",
 				later.daemon.Name, name, human.ShellWord(later.daemon.Name)))

@@ -37,9 +37,6 @@ func (h *History) diff(dir string, before, after *Record, visit func(snapshot.Ch
 		if dir != "" {
 			c.Path = path.Join(dir, c.Path)
 		}
-		if c.RenamedFrom != "" {
-			c.RenamedFrom = path.Join(dir, c.RenamedFrom)
-		}
 		visit(c)
 		return nil
 	})
@@ -52,43 +49,61 @@ func treeOf(e *snapshot.Entry) snapshot.Hash {
 	return e.Hash
 }
 
-// changes is diff as users count it, in no order: a directory stands for itself only if it is empty, and a rename is one change.
-func (h *History) changes(dir string, before, after *Record, visit func(pb.FileChange, snapshot.Change)) error {
-	gone := map[string]snapshot.Entry{}
-	var arrived []snapshot.Change
-	err := h.diff(dir, before, after, func(c snapshot.Change) {
-		if isDir(c.Was) && isDir(c.Is) {
+// change is one as users count it.
+type change struct {
+	snapshot.Change
+	renamedFrom string
+}
+
+func (c change) kind() pb.FileChange {
+	switch {
+	case c.renamedFrom != "":
+		return renamed
+	case c.Was == nil:
+		return added
+	case c.Is == nil:
+		return removed
+	}
+	return changed
+}
+
+// changes is diff in no order. A directory stands for itself only if it is empty, and a content that has left one path for another is
+// one change.
+func (h *History) changes(dir string, before, after *Record, visit func(change)) error {
+	gone := map[snapshot.Hash][]change{}
+	var arrived []change
+	err := h.diff(dir, before, after, func(d snapshot.Change) {
+		if isDir(d.Was) && isDir(d.Is) {
 			return
 		}
-		switch c.Was, c.Is = leaf(c.Was), leaf(c.Is); {
-		case c.Is == nil && c.Was != nil:
-			gone[c.Path] = *c.Was
-		case c.RenamedFrom != "":
-			arrived = append(arrived, snapshot.Change{Path: c.Path, Was: kept(c.Was), Is: kept(c.Is), RenamedFrom: c.RenamedFrom})
-		case c.Is != nil && (!sameContent(c.Was, c.Is) || c.Was.Attrs != c.Is.Attrs):
-			visit(addedOrChanged(c), c)
+		was, is := leaf(d.Was), leaf(d.Is)
+		if was == nil && is == nil || sameContent(was, is) && was.Attrs == is.Attrs {
+			return
+		}
+		c := change{Change: snapshot.Change{Path: d.Path, Was: was, Is: is}}
+		switch {
+		case before == nil || after == nil || sameContent(was, is):
+			visit(c)
+		case is == nil && was.Size > 0:
+			gone[was.Hash] = append(gone[was.Hash], c.kept())
+		case is != nil && is.Size > 0:
+			arrived = append(arrived, c.kept())
+		default:
+			visit(c)
 		}
 	})
 	for _, c := range arrived {
-		if _, isGone := gone[c.RenamedFrom]; isGone {
-			delete(gone, c.RenamedFrom)
-			visit(renamed, c)
-		} else {
-			c.RenamedFrom = ""
-			visit(addedOrChanged(c), c)
+		if from := gone[c.Is.Hash]; len(from) > 0 {
+			c.renamedFrom, gone[c.Is.Hash] = from[0].Path, from[1:]
+		}
+		visit(c)
+	}
+	for _, left := range gone {
+		for _, c := range left {
+			visit(c)
 		}
 	}
-	for path, was := range gone {
-		visit(removed, snapshot.Change{Path: path, Was: &was})
-	}
 	return err
-}
-
-func addedOrChanged(c snapshot.Change) pb.FileChange {
-	if c.Was == nil {
-		return added
-	}
-	return changed
 }
 
 func leaf(e *snapshot.Entry) *snapshot.Entry {
@@ -98,12 +113,15 @@ func leaf(e *snapshot.Entry) *snapshot.Entry {
 	return e
 }
 
-// kept outlasts the visit of an entry.
-func kept(e *snapshot.Entry) *snapshot.Entry {
-	if e == nil {
-		return nil
+// kept outlasts the visit of its entries.
+func (c change) kept() change {
+	if c.Was != nil {
+		c.Was = new(*c.Was)
 	}
-	return new(*e)
+	if c.Is != nil {
+		c.Is = new(*c.Is)
+	}
+	return c
 }
 
 // before is the snapshot before another; nil for the first.
@@ -121,7 +139,7 @@ func (c *query) log() error {
 			continue
 		}
 		info, n := c.info(s), map[pb.FileChange]uint64{}
-		if err := c.changes(c.r.Path, c.before(s), s, func(change pb.FileChange, _ snapshot.Change) { n[change]++ }); err == nil {
+		if err := c.changes(c.r.Path, c.before(s), s, func(d change) { n[d.kind()]++ }); err == nil {
 			info.Changes = &pb.ChangeCounts{Added: n[added], Changed: n[changed], Removed: n[removed], Renamed: n[renamed]}
 		} else if c.tolerate(err) != nil {
 			return err
@@ -150,11 +168,11 @@ func (c *query) compare() error {
 		c.r.Snapshots = append(c.r.Snapshots, c.info(before))
 	}
 	var rows []*row
-	err := c.changes(c.r.Path, before, after, func(change pb.FileChange, d snapshot.Change) {
-		if change == removed {
-			rows = append(rows, &row{path: d.Path, entry: *d.Was, in: before, change: change})
+	err := c.changes(c.r.Path, before, after, func(d change) {
+		if d.Is == nil {
+			rows = append(rows, &row{path: d.Path, entry: *d.Was, in: before, change: removed})
 		} else {
-			rows = append(rows, &row{path: d.Path, entry: *d.Is, in: after, change: change, renamedFrom: d.RenamedFrom})
+			rows = append(rows, &row{path: d.Path, entry: *d.Is, in: after, change: d.kind(), renamedFrom: d.renamedFrom})
 		}
 	})
 	c.addSorted(rows)

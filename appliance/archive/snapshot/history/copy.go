@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -116,4 +117,15 @@ func (c *Copy) having(ctx context.Context, names []string, path string) (found [
 		}
 	}
 	return found, nil
+}
+
+// CopiesBelow returns those in a destination, which has them in a directory for each machine.
+func CopiesBelow(dir string) (copies []string) {
+	for _, levels := range []string{"*", "*/*"} {
+		found, _ := fs.Glob(os.DirFS(dir), levels+"/"+snapshot.Dir("")) // it fails only for a bad pattern
+		for _, own := range found {
+			copies = append(copies, filepath.Join(dir, strings.TrimSuffix(own, snapshot.Dir(""))))
+		}
+	}
+	return copies
 }

@@ -23,26 +23,11 @@ const (
 	maxFrameBytes = snapshot.MaxPageBytes
 )
 
-// Selection is a path as of a time, for a restore.
-type Selection struct {
-	Path  string         `json:"path"`
-	State snapshot.State `json:"state"`
-}
-
 // Fetch writes what a Remote reads. With a large change the request has a time, or else means the newest side.
 func (h *History) Fetch(q *pb.FetchContents, w io.Writer) error {
-	all, err := h.Find(q.GetPath(), timeOf(q.GetAsOf())) // that also makes the pages of a tree with evicted files
-	if err != nil {
-		return err
-	}
 	out := itemWriter{bufio.NewWriter(w)}
-	if found := all[len(all)-1]; len(q.GetPagesSha256())+len(q.GetFiles()) == 0 {
-		if err := out.whole(json.Marshal(Selection{found.Path, h.State(found)})); err != nil {
-			return err
-		}
-	}
-	for _, name := range q.GetPagesSha256() {
-		if err := out.whole(h.page(name)); err != nil {
+	if len(q.GetFiles()) == 0 || len(q.GetPagesSha256()) > 0 {
+		if err := h.fetchTrees(q, out); err != nil {
 			return err
 		}
 	}
@@ -53,8 +38,27 @@ func (h *History) Fetch(q *pb.FetchContents, w io.Writer) error {
 			return err
 		}
 	}
-	err = h.Reader.Send(h.ctx, files, func(_ snapshot.Wanted, c snapshot.Content) error { return out.end(c.CopyTo(out)) })
+	err := h.Reader.Send(h.ctx, files, func(_ snapshot.Wanted, c snapshot.Content) error { return out.end(c.CopyTo(out)) })
 	return cmp.Or(err, out.w.Flush())
+}
+
+func (h *History) fetchTrees(q *pb.FetchContents, out itemWriter) error {
+	all, err := h.Find(q.GetPath(), timeOf(q.GetAsOf()))
+	if err != nil {
+		return err
+	}
+	selection, err := h.Select(all[len(all)-1]) // that also makes the pages which are not on the disk
+	if err != nil {
+		return err
+	} else if len(q.GetPagesSha256()) == 0 {
+		return out.whole(json.Marshal(selection))
+	}
+	for _, name := range q.GetPagesSha256() {
+		if err := out.whole(h.page(name)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (h *History) page(name string) ([]byte, error) {

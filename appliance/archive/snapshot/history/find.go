@@ -1,7 +1,9 @@
 package history
 
 import (
+	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/text/unicode/norm"
@@ -38,25 +40,28 @@ func (h *History) Find(typed string, asOf time.Time) ([]*Found, error) {
 	return []*Found{found}, err
 }
 
-// last finds a typed path in the last record that has it.
-func (h *History) last(typed string) (*Found, error) {
-	records := slices.Concat(h.orphans, h.Snapshots)
-	slices.Reverse(records)
+// last finds a typed path in the last record that has it and can be read.
+func (h *History) last(typed string) (found *Found, _ error) {
+	var unreadable error
 	for _, path := range slices.Compact([]string{typed, norm.NFC.String(typed), norm.NFD.String(typed)}) {
-		found, err := h.first(records, path)
-		if err != nil {
-			return nil, err
-		} else if found == nil {
-			continue
+		for _, r := range slices.Backward(slices.Concat(h.orphans, h.Snapshots)) {
+			// The snapshots that had the last version of a deleted file may have expired before an earlier one.
+			if found != nil && (!r.Deleted || r.Number < found.Number) {
+				continue
+			}
+			f, err := h.in(r, path)
+			if unreadable = cmp.Or(unreadable, err); h.tolerate(err) != nil {
+				return nil, err
+			}
+			if f != nil && (found == nil || !isDir(f.Entry)) {
+				found = f
+			}
 		}
-		// The snapshots that had the last version of a deleted file may have expired before an earlier one.
-		later := slices.DeleteFunc(records, func(r *Record) bool { return !r.Deleted || r.Number < found.Number })
-		if file, err := h.first(later, path); err != nil || file != nil && !isDir(file.Entry) {
-			return file, err
+		if found != nil {
+			return found, nil
 		}
-		return found, nil
 	}
-	return nil, snapshot.ErrNoPath
+	return nil, cmp.Or(unreadable, snapshot.ErrNoPath)
 }
 
 // first is nil if none of the records has the path.
@@ -122,13 +127,42 @@ func (h *History) asOf(path string, at time.Time) (*Found, error) {
 	return nil, &TimeError{}
 }
 
-// State is what a restore of the path reads. Its Unread names the files of a migrated snapshot whose versions had expired.
-func (h *History) State(f *Found) snapshot.State {
-	state := snapshot.State{Tree: f.Root, Attrs: f.Attrs}
-	for _, p := range f.Unread {
-		if e, err := h.entry(f.Root, p.Path); p.Cause == snapshot.Damaged && e == nil && err == nil && isDir(f.Entry) {
-			state.Unread = append(state.Unread, p)
+// Selection is a path in one snapshot, for extracting it.
+type Selection struct {
+	Path string    `json:"path"`
+	AsOf time.Time `json:"as_of"`
+	// State leaves out what is known to be damaged, and names that as Unread. Its tree is one of the history's Reader.
+	State snapshot.State `json:"state"`
+	Bytes int64          `json:"bytes"` // 0 if that is not known
+	// Unread counts the paths that the run could not read, if the whole directory is selected.
+	Unread int `json:"unread"`
+	// Damage is set if there may have been a later version.
+	Damage string `json:"damage"`
+}
+
+// Select leaves out the directories whose trees are damaged, so that the others still come back.
+func (h *History) Select(f *Found) (s Selection, err error) {
+	s = Selection{Path: f.Path, AsOf: f.AsOf, State: snapshot.State{Tree: f.Root, Attrs: f.Attrs}, Bytes: f.Entry.Size}
+	if h.Damage != nil {
+		s.Damage = h.Damage.Error()
+	}
+	if !isDir(f.Entry) {
+		return s, nil
+	} else if f.Path == "" {
+		s.Bytes, s.Unread = f.Bytes, f.UnreadCount
+	}
+	note := func(p snapshot.Problem) {
+		if f.Path == "" || strings.HasPrefix(p.Path+"/", f.Path+"/") {
+			s.State.Unread = append(s.State.Unread, p)
 		}
 	}
-	return state
+	for _, p := range f.Unread { // a migrated snapshot names the versions that had expired
+		if e, err := h.entry(f.Root, p.Path); p.Cause == snapshot.Damaged && e == nil && err == nil {
+			note(p)
+		}
+	}
+	s.State.Tree, err = h.Reader.Readable(h.ctx, "", f.Root, func(dir string) {
+		note(snapshot.Problem{Path: dir, Cause: snapshot.Damaged, Detail: "the list of its files is lost"})
+	})
+	return s, err
 }

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -35,20 +36,20 @@ type History struct {
 	ctx context.Context
 	// orphans are the records of deleted files whose snapshots have expired.
 	orphans []*Record
-	entries map[treePath]*snapshot.Entry
+	entries map[treeName]*snapshot.Entry
 	// Most snapshots repeat the evictions of their parents, so the last ones are kept as one tree.
 	evictions []snapshot.Eviction
 	evicted   snapshot.Hash
 }
 
-type treePath struct {
+type treeName struct {
 	tree snapshot.Hash
-	path string
+	name string
 }
 
 // Open reads the records. It passes over damaged ones, so that the others still restore. The caller must close it.
 func Open(ctx context.Context, root *beneath.Root, name string) (*History, error) {
-	h := &History{ctx: ctx, Reader: snapshot.NewReader(root, name), entries: map[treePath]*snapshot.Entry{}}
+	h := &History{ctx: ctx, Reader: snapshot.NewReader(root, name), entries: map[treeName]*snapshot.Entry{}}
 	records, err := h.Reader.Records()
 	if err != nil && (len(records) == 0 || !errors.Is(err, snapshot.ErrDamaged)) {
 		return nil, err
@@ -163,18 +164,23 @@ func (h *History) shown(r *Record) (_ snapshot.Hash, err error) {
 	return h.Reader.WithEvicted(h.ctx, &snapshot.Snapshot{State: r.State, Evictions: []snapshot.Eviction{{Tree: h.evicted}}})
 }
 
-// entry also has one for the directory itself.
+// entry also has one for the directory itself. It remembers what each tree on the way has, since the next snapshot shares most of them.
 func (h *History) entry(tree snapshot.Hash, path string) (_ *snapshot.Entry, err error) {
 	if path == "" {
 		return &snapshot.Entry{Kind: snapshot.Directory, Hash: tree}, nil
 	}
-	e, known := h.entries[treePath{tree, path}]
+	name, below, _ := strings.Cut(path, "/")
+	e, known := h.entries[treeName{tree, name}]
 	if !known {
-		if e, err = h.Reader.Lookup(h.ctx, tree, path); err == nil {
-			h.entries[treePath{tree, path}] = e
+		if e, err = h.Reader.Lookup(h.ctx, tree, name); err != nil {
+			return nil, err
 		}
+		h.entries[treeName{tree, name}] = e
 	}
-	return e, err
+	if below == "" {
+		return e, nil
+	}
+	return h.entry(treeOf(e), below)
 }
 
 func isDir(e *snapshot.Entry) bool { return e != nil && e.Kind == snapshot.Directory }

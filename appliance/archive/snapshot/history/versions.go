@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/archive/snapshot"
 	"signalbox/appliance/kit/input"
@@ -44,7 +43,7 @@ func (c *query) versions() error {
 			return nil
 		}
 		until := c.until(r, next)
-		return c.changes(c.r.Path, r, next, func(_ pb.FileChange, d snapshot.Change) {
+		return c.changes(c.r.Path, r, next, func(d change) {
 			if d.Was == nil || isDir(d.Was) || sameContent(d.Was, d.Is) {
 				return
 			}

@@ -217,7 +217,7 @@ func TestEveryFieldIsLookedAt(t *testing.T) {
 					old := when.Get(field)
 					bad := []int64{946684799, 253402300800} // 1999-12-31 and 10000-01-01
 					if slices.Contains([]protoreflect.Name{"mtime", "taken_at", "first_mtime", "last_mtime",
-						"added_at", "retired_at", "as_of"}, fd.Name()) {
+						"added_at", "as_of", "since", "until"}, fd.Name()) {
 						bad[0] = -62135596801 // before year 1
 					}
 					if fd.Message().Name() == "Duration" {
