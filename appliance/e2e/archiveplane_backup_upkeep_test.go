@@ -241,6 +241,7 @@ func TestARestoreThatWaitsForItsDiskStopsNoOtherBackup(t *testing.T) {
 
 func TestAScrubThatKeepsFailingIsReported(t *testing.T) {
 	r, s := backedUp(t, `echo 1 > cv.txt`)
+	r.changePolicy("desk.docs", func(rule *shape.PolicyRule) { rule.Thinning = "off" }) // expiry would meet the fault first
 	var isBroken atomic.Bool
 	isBroken.Store(true)
 	r.to.beforeFiles(func(_ string, _ beneath.Op, name string) error {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -140,8 +141,11 @@ func TestAYearWithThinningIsExtractedFromTheDiskAlone(t *testing.T) {
 			y.exits(0, fmt.Sprintf("signalbox snapshots extract $COPY --as-of %s --into out-%d", at.Format(time.RFC3339), at.Unix()))
 			y.same(fmt.Sprint("state-", at.Unix()), fmt.Sprint("out-", at.Unix()))
 		}
+		y.exits(0, "signalbox snapshots extract $COPY --into deleted '"+strings.Join(slices.Sorted(maps.Keys(y.deleted)), "' '")+"'")
 		for name, text := range y.deleted {
-			y.exits(0, fmt.Sprintf(`signalbox snapshots extract $COPY '%s' --into deleted; cat 'deleted/%[1]s'`, name), text)
+			if got, err := os.ReadFile(filepath.Join(y.home, "deleted", name)); string(got) != text {
+				t.Errorf("the deleted %s has %q, want %q: %v", name, got, text, err)
+			}
 		}
 	}
 }

@@ -129,8 +129,8 @@ func (r *run) steps(ctx context.Context) error {
 			if open.Err() != nil {
 				return errClosed
 			}
-			if detailOf(err).GetCode() == pb.ErrorCode_ERROR_CODE_NO_SPACE { // expiry needs none, and may make some
-				return cmp.Or(r.expire(ctx), err)
+			if detailOf(err).GetCode() == pb.ErrorCode_ERROR_CODE_NO_SPACE && r.Newest.Number != 0 {
+				_ = r.expire(ctx) // it needs no space, and may free some for the next attempt
 			}
 			return err
 		}
