@@ -36,6 +36,7 @@ var mayMatchText = map[string]string{
 	"appliance/agent/command/broker_error.go":   "errors of z4j's agents and their broker libraries",
 	"transport/certs/authority.go":              "a file header",
 	"appliance/server/rehearsal.go":             "the content of a file, for fsync.Replace",
+	"appliance/kit/input/time_shown.go":         "times that users type",
 	"transport/console/pin.go":                  "HTML",
 	"transport/console/views.go":                "names of states",
 	"commands/admin/config.go":                  "names of the types of settings",

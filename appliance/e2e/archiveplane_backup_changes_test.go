@@ -14,6 +14,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/notify"
 	"signalbox/transport/api/shape"
 )
 
@@ -137,6 +138,32 @@ func TestTheAdviceAfterRansomwareEndsItAndKeepsTheLastWork(t *testing.T) {
 	r.tells(alerts, "Resolved")
 	r.turnRestore(restore.ID, "undo", "undone")
 	s.equals(t, ".", encrypted)
+}
+
+func TestARestoreApprovesOnlyTheStateThatItHasBroughtBack(t *testing.T) {
+	r, s, nas := withTwoDestinations(t, twoFolders)
+	alerts := r.catchAll()
+	s.shell(t, `rm -r letters`)
+	r.are(isPinned, isPinned)
+	r.tells(alerts, "on hold")
+	message := alerts.hooks["all"].accepted()[0]
+	data := map[string]string{}
+	for key, value := range message["data"].(map[string]any) {
+		data[key] = fmt.Sprint(value)
+	}
+	if page := notify.Page(notify.Trigger(message["type"].(string)), "default", data); page != "/folders/"+data["policy_id"]+"/large-change" {
+		t.Errorf("the alert leads to %s: %v", page, message)
+	}
+	good, mine := s.remember(t), r.now()
+	s.shell(t, ransomware)
+	r.are(isPinned, isPinned)
+	r.restoreDirectory(shape.NewRestore{Path: s.path, AsOf: mine, Approve: true}) // leaves the intruder's files
+	r.are(isPinned, isPinned)
+	r.restoreDirectory(shape.NewRestore{Path: s.path, AsOf: mine, Approve: true, Delete: true})
+	r.are(verified, verified)
+	for _, to := range []*backupEnd{nas, r.to} {
+		to.equals(t, "desk/docs", good)
+	}
 }
 
 func TestOneApprovalReachesADiskThatWasAwayButCoversNoLaterDamage(t *testing.T) {

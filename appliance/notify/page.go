@@ -69,6 +69,11 @@ func troublePage(data map[string]string) string {
 	switch condition.Named(data["condition"]) {
 	case condition.WorkHeld:
 		return "/held"
+	case condition.RefreshHeld:
+		if data["policy_id"] == "" { // several are
+			return "/folders"
+		}
+		return "/folders/" + url.PathEscape(data["policy_id"]) + "/large-change"
 	case condition.ContentLost:
 		return "/copies?verdict=lost" + copies
 	case condition.CopyIncomplete:

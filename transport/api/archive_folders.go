@@ -45,7 +45,7 @@ func showFolder(s *backups.Status) shape.Folder {
 	d := s.Policy.Directories
 	f := shape.Folder{ID: s.Policy.ID.String(), Policy: s.Policy.Name, From: shape.Directory(d.From), To: shape.Directory(d.To),
 		State: string(s.State), AsOf: instant(s.AsOf), Running: s.Running, Reason: s.Reason, Next: optional.Of(s.Next), Restore: optional.Of(s.Restore),
-		Advice: texts(s.Advice), Bytes: uint64(s.Newest.Bytes)}
+		Held: s.Held != nil, Advice: texts(s.Advice), Bytes: uint64(s.Newest.Bytes)}
 	if h := s.History; h != nil {
 		f.HistoryBytes, f.Retention = &h.Bytes, &h.Retention
 	}

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"signalbox/appliance/archive/control/backups"
 	"signalbox/appliance/archive/control/policy"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/optional"
@@ -298,7 +299,10 @@ func showDecision(d *policy.Decision) shape.PolicyDecision {
 		Why:       d.Why,
 		Qualifier: d.Qualifier, RetryAt: instant(d.RetryAt), CalledOff: d.CalledOff, Dropped: d.Dropped, Lost: d.Lost}
 	if h := d.Held; h != nil {
-		out.Held = []shape.HeldRefresh{{PreviewID: h.ID.String(), Target: h.Target, Why: d.Why, Since: shape.Time(h.Since), Root: h.Root}}
+		out.Held = []shape.HeldRefresh{{PreviewID: h.ID.String(), Target: h.Target, Why: d.Why, Since: shape.Time(h.Since), Root: h.Root,
+			Path: d.Name, DaemonID: h.Holder.String(), Steps: each(h.Steps, func(s *backups.Step) shape.ChangeStep {
+				return shape.ChangeStep{Before: shape.Time(s.After), After: shape.Time(s.At), Lost: s.Lost, Of: s.Of}
+			})}}
 	}
 	if s := d.Step; s != nil {
 		out.Step = &shape.PolicyStep{Operation: operationWord(&s.Request), Source: *showMachine(s.Source), Target: *showMachine(s.Target), Root: optional.Of(s.Root),

@@ -13,7 +13,8 @@ import (
 )
 
 func (a *API) createRestore(c *call, in shape.NewRestore) (out shape.Restore, err error) {
-	q := backups.Request{Path: in.Path, From: in.From.ID(), To: in.To.ID(), Root: in.Root, Beside: in.Beside, Delete: in.Delete, AddOnly: in.AddOnly}
+	q := backups.Request{Path: in.Path, From: in.From.ID(), To: in.To.ID(), Root: in.Root, Beside: in.Beside, Delete: in.Delete, AddOnly: in.AddOnly,
+		Start: in.Start, Approve: in.Approve}
 	if in.Delete && (in.Beside || in.AddOnly) {
 		return out, fault.Field("delete", "excludes beside and add_only")
 	}
@@ -33,7 +34,7 @@ func (a *API) createRestore(c *call, in shape.NewRestore) (out shape.Restore, er
 			return out, err
 		}
 	}
-	meta := map[string]any{"path": archive.Clip(in.Path, 1024), "beside": in.Beside, "delete": in.Delete}
+	meta := map[string]any{"path": archive.Clip(in.Path, 1024), "beside": in.Beside, "delete": in.Delete, "start": in.Start, "approve": in.Approve}
 	err = a.Archive.Backups.Preview(a.audited(c, "archive.restore.preview", "archive_restore", meta), r, c.who.ID)
 	return showRestore(r), err
 }
@@ -62,7 +63,8 @@ func showRestore(r *backups.Restore) shape.Restore {
 	for _, p := range r.Parts {
 		problems, _ := p.Sentences()
 		v := p.Preview
-		out.Parts = append(out.Parts, shape.RestorePart{Name: p.Name, From: peer(p.From), To: peer(p.To), Root: p.Root, AsOf: shape.Time(p.AsOf), Added: v.Added,
+		out.Parts = append(out.Parts, shape.RestorePart{Name: p.Name, From: peer(p.From), To: peer(p.To), Root: p.Root, Holder: p.Holder, Into: p.Into,
+			AsOf: shape.Time(p.AsOf), Added: v.Added,
 			Replaced: v.Replaced, Removed: v.Removed, Touched: v.Touched, Bytes: v.Bytes, Changes: each(v.First, showRestoreChange), Problems: texts(problems)})
 	}
 	return out

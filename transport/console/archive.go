@@ -16,7 +16,8 @@ import (
 
 // archiveRoutes are the pages of the archive. While it is turned off, each of them says so.
 func archiveRoutes() []route {
-	all := slices.Concat(folderRoutes(), copyRoutes(), jobRoutes(), previewRoutes(), batchRoutes(), policyRoutes(), daemonRoutes(), daemonRouteRoutes())
+	all := slices.Concat(folderRoutes(), snapshotRoutes(), restoreRoutes(), largeChangeRoutes(),
+		copyRoutes(), jobRoutes(), previewRoutes(), batchRoutes(), policyRoutes(), daemonRoutes(), daemonRouteRoutes())
 	for i := range all {
 		all[i].get, all[i].post = withArchive(all[i].get), withArchive(all[i].post)
 	}
@@ -31,6 +32,7 @@ func withArchive(serve handler) handler {
 		if !v.c.Archive {
 			return &page{View: "archive-off", Title: "Archive", Status: http.StatusNotFound}, nil
 		}
+		v.namesFolders = true
 		return serve(v)
 	}
 }

@@ -41,6 +41,6 @@ func TestAMoveAfterACopyShowsItsEvictionAndIsUndone(t *testing.T) {
 func TestRoutesAreOneClickAway(t *testing.T) {
 	t.Parallel()
 	r := newArchiveRig(t, func(_, _ *appliancetest.Machine) {})
-	r.get(r.get("/folders").leads("Routes")).shows("Routes", "up")
+	r.get(r.get("/daemons").leads("Routes")).shows("Routes", "up")
 	r.get(r.get("/jobs/new").leads("To reach another machine")).shows("New route")
 }

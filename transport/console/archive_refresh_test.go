@@ -2,14 +2,12 @@ package console_test
 
 import (
 	"fmt"
-	"net/http"
 	"os"
 	"strings"
 	"testing"
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/needs"
-	"signalbox/transport/api/shape"
 )
 
 func TestALargeChangeIsApproved(t *testing.T) {
@@ -35,13 +33,10 @@ func TestALargeChangeIsApproved(t *testing.T) {
 	r.s.Eventually("the hold", func() bool { return strings.Contains(r.post(policy.path+"/dry-run").text(), "waits for your approval") })
 	held := r.get(policy.path)
 	r.get(held.leads("Restore…")).shows("The preview changes no file")
-	ask := held.leads("Approve the change…")
-	r.get(ask).shows("many files were replaced or removed")
-	if r.post(ask).is(http.StatusUnprocessableEntity); copied() != "first0" {
+	ask := r.get(held.leads("Review the change")).shows("11 of 13 files replaced or removed").leads("Keep the change…")
+	if r.get(ask).shows("can expire"); copied() != "first0" {
 		t.Errorf("the copy has %q before the approval", copied())
 	}
-	var plan shape.PolicyPlan
-	r.s.Do("GET", "/archive/policies/keep/plan", nil, 200, &plan)
-	r.post(ask, "previews", plan.Items[0].Held[0].PreviewID).shows("Approved")
+	r.post(ask).shows("Approved")
 	r.s.Eventually("the copy to follow", func() bool { return copied() == "second0" })
 }

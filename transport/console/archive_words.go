@@ -38,7 +38,7 @@ var pageTerms = map[string]string{
 	term.Restore:            "(“Restore” on its page)",
 	term.Repair:             "(“Preview repair” on the Copies page)",
 	term.Scrub:              "(“Scrub now” on the Copies page)",
-	term.ApproveRefresh:     "“Approve the change” on the policy’s page",
+	term.ApproveRefresh:     "“Review the change” on the policy’s page",
 	term.RetryPolicy:        "“Try again”",
 	term.RefreshPolicy:      inQuotes(labelRefreshCopies) + " in the policy",
 	term.ForgetContent:      "“Forget lost content”",

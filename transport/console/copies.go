@@ -14,11 +14,6 @@ import (
 func copyRoutes() []route {
 	return []route{
 		show("/copies", copiesPage),
-		show("/versions", versionsPage),
-		archiveDialog("/versions/restore", restoreVersionForm),
-		show("/restores/{id}", restorePage),
-		act("/restores/{id}/start", startRestore),
-		archiveDialog("/restores/{id}/undo", undoRestoreForm),
 		show("/scrubs", scrubsPage),
 		archiveDialog("/scrubs/new", scrubAllForm),
 		show("/copies/{key}", contentPage),
@@ -151,7 +146,7 @@ func contentPage(v *visit) (*page, error) {
 	}
 	actions = v.ifOperates(actions...)
 	if strings.HasPrefix(c.Key, "tree:") && len(c.Copies) > 0 {
-		actions = append(actions, action{Label: "Versions", URL: query(v.url("versions"), "path", c.Name)})
+		actions = append(actions, action{Label: "Snapshots", URL: query(v.url("folders", "snapshots"), "path", c.Name), Link: true})
 	}
 	return &page{View: "content", Title: c.Name, State: c.Label(), Live: true, Actions: actions,
 		Lead:   count(len(c.Copies), "copy", "copies") + " on " + count(len(daemons), "daemon") + ". " + size(c.Bytes) + " in " + count(c.Files, "file") + ".",

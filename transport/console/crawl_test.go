@@ -59,5 +59,6 @@ func TestEveryPageForEveryRole(t *testing.T) {
 }
 
 // pagesOfOtherTrouble are linked only during trouble that the sample shop may not have. Each has a test of its own.
-var pagesOfOtherTrouble = []string{"/p/{slug}/bulk-retries/{id}/retry", "/copies/dismiss", "/copies/{key}/accept", "/policies/{id}/approve",
-	"/system/pruning", "/system/review", "/versions/restore", "/restores/{id}", "/restores/{id}/undo"}
+var pagesOfOtherTrouble = []string{"/p/{slug}/bulk-retries/{id}/retry", "/copies/dismiss", "/copies/{key}/accept", "/system/pruning",
+	"/system/review", "/folders/changes", "/folders/download", "/folders/files", "/folders/restore", "/folders/search", "/folders/versions",
+	"/folders/{id}/settings", "/folders/{id}/large-change", "/folders/{id}/large-change/approve", "/restores/{id}", "/restores/{id}/undo"}

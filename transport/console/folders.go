@@ -15,6 +15,7 @@ func folderRoutes() []route {
 	return []route{
 		show("/folders", foldersPage),
 		dialog("/folders/new", askingAgain(newFolderForm)),
+		archiveDialog("/folders/{id}/settings", folderSettingsForm),
 		act("/folders/check", checkFolders),
 		{path: "/folders/progress", post: folderProgressPage},
 	}
@@ -30,7 +31,8 @@ func foldersPage(v *visit) (*page, error) {
 	if err := v.get(foldersRoute, &rows); err != nil {
 		return nil, err
 	}
-	p := &page{View: "folders", Data: folderList{pageOfAll(v, rows), v.operates()}, Title: "Folders", Live: true, CLI: cli("folders", "list")}
+	p := &page{View: "folders", Data: folderList{pageOfAll(v, rows), v.operates()}, Title: "Folders", Live: true, HasFileNames: true,
+		CLI: cli("folders", "list")}
 	if v.may(http.MethodPost, daemonInviteRoute) {
 		p.Actions = []action{{Label: "Back up a directory…", Icon: "plus", URL: v.url("folders", "new"), Tone: "primary"}}
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/transport/api/shape"
 )
 
 func TestABackupIsSetUpFromTwoPaths(t *testing.T) {
@@ -23,4 +24,19 @@ func TestABackupIsSetUpFromTwoPaths(t *testing.T) {
 		t.Errorf("Check now has changed the guide from\n%s\nto\n%s", guide.text(), checked.text())
 	}
 	admin.post("/folders/progress?from.machine=desk&from.path=/docs&to.machine=nas&to.path=/b").shows("Waiting for desk:/docs").lacks("code=")
+}
+
+func TestABackupShowsItsHistoryAndChangesWhatItKeeps(t *testing.T) {
+	r := newFolderRig(t, `echo first > a`)
+	r.backsUp(`echo second > a`)
+	form := r.get(r.until("/folders", "and 6 B of history").leads("Settings")).shows("Settings of "+r.from.String(), "Thin out")
+	r.submit(form, "rule.thinning", "off").shows("Saved")
+	form = r.get(form.path)
+	r.submit(form, "rule.thinning", "off", "rule.keep_deleted_seconds", "soon").is(http.StatusUnprocessableEntity, "Must be a time")
+	r.submit(form, "rule.thinning", "on").is(http.StatusConflict, "must be confirmed")
+	r.submit(form, "rule.thinning", "on", "confirm", "true").shows("Saved")
+	var p shape.ArchivePolicy
+	if r.s.Do("GET", "/archive/policies/"+r.id, nil, http.StatusOK, &p); p.Rule.Thinning != "on" || !p.Enabled || len(p.Rule.Select.Exclude) == 0 {
+		t.Errorf("the policy is %+v", p)
+	}
 }

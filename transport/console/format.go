@@ -74,11 +74,16 @@ func seconds(x any) string { return formatNumber(x, human.DecimalSpan) }
 // moment is a time for a <time> element. Scripts replace Text by the age, or by the time in the visitor's zone.
 type moment struct{ ISO, Text string }
 
-func instant(x any) *moment {
-	var t time.Time
+// timeOf is in UTC, and zero for nil.
+func timeOf(x any) time.Time {
 	if v := indirect(x); v.IsValid() {
-		t = v.Convert(reflect.TypeFor[shape.Time]()).Interface().(shape.Time).Std().UTC()
+		return v.Convert(reflect.TypeFor[shape.Time]()).Interface().(shape.Time).Std().UTC()
 	}
+	return time.Time{}
+}
+
+func instant(x any) *moment {
+	t := timeOf(x)
 	if t.IsZero() {
 		return nil
 	}

@@ -4,7 +4,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api/shape"
@@ -33,7 +32,7 @@ func heldPage(v *visit) (*page, error) {
 	var rows []heldRow
 	p := &page{View: "held", Title: "Held after a restore", Lead: "Nothing is held.", Live: true, CLI: cli("held", "list")}
 	for _, it := range all.Items {
-		row := heldRow{HeldItem: it, What: capitalized(heldKind(it)), Due: it.DueAt.Std().UTC().Format(time.DateTime) + " UTC"}
+		row := heldRow{HeldItem: it, What: capitalized(heldKind(it)), Due: v.localTime(it.DueAt)}
 		if v.may(http.MethodPost, it.Path("run")) {
 			row.Actions = []action{{Label: "Run…", URL: query(v.url("held", "run"), "id", it.ID)},
 				{Label: "Skip…", URL: query(v.url("held", "skip"), "id", it.ID), Tone: "quiet"}}
@@ -44,7 +43,7 @@ func heldPage(v *visit) (*page, error) {
 	if p.Data = rows; all.Total > 0 {
 		p.Lead = count(all.Total, "item") + " may have run after the backup was made. Skip what has, and run the rest."
 		if all.BackupAt != nil {
-			p.Lead += " The backup was made at " + all.BackupAt.Std().UTC().Format(time.DateTime) + " UTC."
+			p.Lead += " The backup was made at " + v.localTime(*all.BackupAt) + "."
 		}
 	}
 	if all.Total > len(rows) {

@@ -21,9 +21,9 @@ func (v *visit) offerKeys(f *form, user string) (revoke func() (said, setups str
 	boxes := field{Name: "revoke", Label: "Keys to revoke now", Kind: "checkboxes",
 		Help: "Keys keep working after a password reset. Revoking an API key also revokes the keys created with it."}
 	for _, k := range l.Keys {
-		facts := "Created " + k.CreatedAt.Std().UTC().Format(keyTime)
+		facts := "Created " + v.localTime(k.CreatedAt)
 		if k.LastUsedAt != nil {
-			facts += ", last used " + k.LastUsedAt.Std().UTC().Format(keyTime)
+			facts += ", last used " + v.localTime(*k.LastUsedAt)
 		}
 		boxes.Options = append(boxes.Options, option{Value: k.ID, Label: k.Label(), Help: facts})
 	}
@@ -50,8 +50,6 @@ func (v *visit) offerKeys(f *form, user string) (revoke func() (said, setups str
 		return "Revoked " + count(len(ticked), "key") + ".", v.setupsOfKeys(ticked, f.Cancel), err
 	}, nil
 }
-
-const keyTime = "2006-01-02 15:04 UTC"
 
 // reviewKeysRoute follows a new password. It comes afterwards, so that the list is complete, with the other sessions ended, and is
 // not shown to somebody who holds only a link. An account without keys goes straight on.

@@ -83,8 +83,10 @@ var (
 			{"Batches", "layers", "batches", "batches", ofServer},
 		},
 		{{"Policies", "scroll-text", "policies", "jobs", ofServer}},
-		{{"Daemons", "hard-drive", "daemons", "daemons", ofServer}},
-		{{"Routes", "route", "routes", "routes", ofServer}},
+		{
+			{"Daemons", "hard-drive", "daemons", "daemons", ofServer},
+			{"Routes", "route", "routes", "routes", ofServer},
+		},
 	}
 )
 

@@ -29,6 +29,7 @@ type concernLine struct {
 }
 
 func nowPage(v *visit) (*page, error) {
+	v.namesFolders = true
 	var a shape.Attention
 	if err := v.get("/attention", &a); err != nil {
 		return nil, err
@@ -281,6 +282,9 @@ func (v *visit) leadElsewhere(l *concernLine) {
 		l.leadTo("View content", query(v.url("copies"), "verdict", "lost", "daemon", l.ID))
 	case l.Condition == condition.CopyIncomplete.Name:
 		l.leadTo("View copies", query(v.url("copies"), "missing", "true", "daemon", l.ID))
+	case l.Condition == condition.RefreshHeld.Name:
+		l.leadTo("Review", v.url("folders", l.ID, "large-change"))
+		l.Headline, l.Detail = "The backup of "+plain(l.Name)+" is on hold", new("Many files were replaced or removed at once, as by ransomware.")
 	case of == "batch":
 		l.leadTo("See why", query(v.url("batches", l.ID), "state", "failed"))
 	case l.Condition == condition.PolicyInterrupted.Name, l.Condition == condition.PolicyIgnoresIcon.Name:

@@ -122,7 +122,7 @@ func (g *goingOn) archive(v *visit, a *shape.ArchiveSummary) error {
 func safeCard(v *visit, t *shape.ContentTotals) nowCard {
 	card := nowCard{ID: "safe", Label: "Safe content", URL: v.url("copies"), Value: number(t.Counts["safe"]) + " of " + number(t.Wanted()+t.Unhashed)}
 	if at := t.AsOf(); at != nil {
-		card.Meaning = "as of " + at.Std().UTC().Format("2006-01-02 15:04 UTC")
+		card.Meaning = "as of " + v.localTime(*at)
 	}
 	if n := len(t.Unasked); n > 0 {
 		card.Alarm = count(n, "daemon") + " cannot be asked"

@@ -26,10 +26,12 @@ type page struct {
 	Actions []action // buttons beside the title
 	CLI     string   // the command that shows the same
 
-	Live   bool     // kept up to date by a stream
-	Bare   bool     // a card without navigation, as for strangers
-	Assets []string // scripts and style sheets of this page alone, by their path in asset/
-	Status int      // 0 is 200
+	Live bool // kept up to date by a stream
+	// HasFileNames turns folderNames off, since a file may have such a name.
+	HasFileNames bool
+	Bare         bool     // a card without navigation, as for strangers
+	Assets       []string // scripts and style sheets of this page alone, by their path in asset/
+	Status       int      // 0 is 200
 
 	cookie   *http.Cookie // of a new session; a form that is sent twice gets it both times
 	redirect string
@@ -178,10 +180,14 @@ func (v *visit) render(around string, f frame) ([]byte, error) {
 	if err := v.c.views().ExecuteTemplate(&buf, f.View+".html", f.Data); err != nil {
 		return nil, err
 	}
-	f.Body = template.HTML(buf.String())
+	var names folderNames
+	if v.namesFolders && !f.HasFileNames {
+		names = v.folderNames()
+	}
+	f.Body, f.Title = template.HTML(buf.String()), names.inText(f.Title)
 	buf.Reset()
 	err := v.c.views().ExecuteTemplate(&buf, around, f)
-	return withoutControls(buf.Bytes()), err
+	return withoutControls(names.inHTML(buf.Bytes())), err
 }
 
 // send writes HTML. Answers to forms are not compressed: they may show a new secret beside text that somebody else chose.

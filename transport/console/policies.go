@@ -16,7 +16,6 @@ func policyRoutes() []route {
 		show("/policies/{id}", policyPage),
 		archiveDialog("/policies/{id}/edit", policyEditor),
 		archiveDialog("/policies/{id}/enable", enablePolicyForm),
-		archiveDialog("/policies/{id}/approve", approveRefreshForm),
 		archiveDialog("/policies/{id}/{decision}", policyDecisionForm),
 		act("/policies/{id}/dry-run", changePolicy("dry-run", "The daemons were rescanned, and the plan is up to date.")),
 		act("/policies/{id}/routes", policyRoutesAction),
@@ -101,10 +100,10 @@ func policyPage(v *visit) (*page, error) {
 		action{Label: "Edit…", Icon: "pencil", URL: here + "/edit"}, action{Label: "Remove…", Icon: "trash-2", URL: here + "/remove"})
 	var remedies []action
 	if slices.ContainsFunc(plan.Items, func(d shape.PolicyDecision) bool { return len(d.Held) > 0 }) {
-		remedies = append(remedies, action{Label: "Approve the change…", URL: here + "/approve"})
+		remedies = append(remedies, action{Label: "Review the change", URL: v.url("folders", p.ID, "large-change"), Link: true})
 	}
 	if p.Rule.Refresh {
-		remedies = append(remedies, action{Label: "Restore…", URL: query(v.url("versions", "restore"), "path", p.Daemons[string(p.Rule.Source)]+":")})
+		remedies = append(remedies, action{Label: "Restore…", URL: query(v.url("folders", "restore"), "path", p.Daemons[string(p.Rule.Source)]+":")})
 	}
 	// What a person has cancelled only waits, and is not counted as unmet.
 	if plan.Counts["unmet"] > 0 || slices.ContainsFunc(plan.Items, func(d shape.PolicyDecision) bool { return d.CalledOff }) {
@@ -164,37 +163,6 @@ func enablePolicyForm(v *visit) (*form, error) {
 	f.Do = func() (*page, error) {
 		body := shape.PolicyRevision{Revision: int64((&amounts{v: v}).whole("revision"))}
 		return done(f.Cancel, "The policy is enabled."), v.call(http.MethodPost, v.policyPath("enable"), body, nil)
-	}
-	return f, nil
-}
-
-// approveRefreshForm sends the previews that it listed, so that a source which has changed since is not approved unseen.
-func approveRefreshForm(v *visit) (*form, error) {
-	held := field{Name: "previews", Label: "Large changes", Kind: "checkboxes"}
-	if err := eachPage(v, v.policyPath("plan"), shape.PolicyPlanQuery{Verdict: "unmet"}, func(unmet []shape.PolicyDecision) bool {
-		for _, d := range unmet {
-			for _, h := range d.Held {
-				held.Options = append(held.Options, option{Value: h.PreviewID, Label: shape.Qualified(clip(60, d.Name), d.Qualifier) + ": " + h.Why})
-			}
-		}
-		return false
-	}); err != nil {
-		return nil, err
-	}
-	f := &form{Title: "Approve a large change", Text: []string{"No change waits for approval."}, Cancel: v.url("policies", v.PathValue("id")),
-		CLI: cli("policies", "approve", v.PathValue("id"))}
-	if len(held.Options) == 0 {
-		return f, nil
-	}
-	f.Text = []string{"Check the source and the copies first. The copies that you choose follow the change, and keep the old versions.",
-		"If the source is damaged, as by ransomware, cancel and restore it instead."}
-	f.Fields, f.Verb, f.Danger = []field{held}, "Approve", true
-	f.Do = func() (*page, error) {
-		body := shape.RefreshApproval{Previews: shape.UUIDs(v.PostForm["previews"])}
-		if len(body.Previews) == 0 {
-			return nil, fault.Field("previews", "choose at least one")
-		}
-		return done(f.Cancel, "Approved."), v.call(http.MethodPost, v.policyPath("approve"), body, nil)
 	}
 	return f, nil
 }

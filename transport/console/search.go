@@ -57,6 +57,7 @@ func searchPage(v *visit) (*page, error) {
 	if p, ok := v.projectNamed(v.value("project")); ok {
 		v.project = p
 	}
+	v.namesFolders = true
 	// Terminals and tables cut ids short, and people paste them as they are.
 	s := &search{v: v, Action: v.here(), Text: strings.TrimRight(clip(maxSearch, v.value("q")), "….")}
 	p := &page{View: "search", Data: s, Title: "Search", Lead: "Find anything by its name or id."}

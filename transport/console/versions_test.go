@@ -20,6 +20,8 @@ func TestAVersionIsListedAndRestored(t *testing.T) {
 	r.post(policy.path+"/enable", "revision", "1")
 	r.until(policy.path, "Done 1")
 
+	snapshots := r.until("/copies/holiday", "Snapshots").leads("Snapshots")
+
 	const photo = "holiday/beach/1.jpg"
 	original, err := os.ReadFile(r.nas.Path(appliancetest.ContentRoot, photo))
 	if err != nil {
@@ -28,12 +30,13 @@ func TestAVersionIsListedAndRestored(t *testing.T) {
 	r.nas.Put(appliancetest.ContentRoot, photo, []byte("a mistake"))
 	r.s.Eventually("the version", func() bool {
 		r.post(policy.path + "/dry-run")
-		return strings.Contains(r.get("/versions?path=holiday").text(), "1 old version")
+		return strings.Contains(r.get("/folders/snapshots?path=holiday").text(), "1 changed")
 	})
-	r.get("/versions?path=nothing").shows("known backup has")
-	ask := r.get("/versions?path=holiday").shows(photo, "Replaced").leads("Restore…")
+	r.get(snapshots).shows("2 snapshots on attic")
+	versions := r.get("/folders/versions?path="+photo).shows("2 versions", "latest")
+	_, versions.html, _ = strings.Cut(versions.html, "</li>")
+	ask := versions.leads("Restore…")
 	r.get(ask).shows("The preview changes no file")
-	r.post("/versions/restore", "path", photo, "as_of", "last week").is(http.StatusUnprocessableEntity)
 	preview := r.post(ask).is(http.StatusOK)
 	has := func(want string) {
 		t.Helper()

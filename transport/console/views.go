@@ -16,6 +16,7 @@ func (c *Console) parseViews() *template.Template {
 		"asset":        c.assetURL,
 		"breakable":    breakable,
 		"capitalized":  capitalized,
+		"changeCounts": changeCounts,
 		"clip":         clip,
 		"count":        count,
 		"rehearsal":    func() bool { return c.Rehearsal != nil },
@@ -67,14 +68,14 @@ func icon(name string) (template.HTML, error) {
 func tone(state any) string {
 	switch strings.ToLower(words(state)) {
 	case "success", "succeeded", "completed", "done", "online", "connected", "resolved", "delivered", "sent", "enabled", "active", "ready",
-		"healthy", "ok", "allow", "listening", "helped", "safe", "finished":
+		"healthy", "ok", "added", "latest", "allow", "listening", "helped", "safe", "finished":
 		return "good"
 	case "failure", "failed", "failing", "open", "timeout", "expired", "offline", "lost", "rejected", "deny", "denied", "error", "degraded",
 		"at risk", "held", "manual", "missed", "not sent", "not submitted", "overdue", "stopped", "corrupt", "incomplete", "blocked", "refused", "left out",
-		"no worker", "gone", "files missing", "wrong folder":
+		"no worker", "removed", "deleted", "gone", "files missing", "wrong folder":
 		return "bad"
 	case "pending", "waiting", "buffered", "queued", "received", "retry", "paused", "deaf", "stale", "draining", "stalled", "not listening",
-		"behind", "no help", "single", "shared", "unverified", "unlisted", "needs consent", "suspended":
+		"behind", "no help", "single", "shared", "unverified", "unlisted", "needs consent", "suspended", "pinned", "to be undone":
 		return "waits"
 	case "started", "running", "working", "dispatched", "in progress", "sending", "starting", "probing", "sent to agent", "acting", "previewing", "due",
 		"downloading", "copying", "evicting", "restoring", "undoing":

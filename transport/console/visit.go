@@ -24,6 +24,8 @@ type visit struct {
 
 	pin      string // of the list that the browser shows: see pin.go
 	scripted bool   // asked by an open page, which stays
+	// namesFolders is set by the pages that may have folderNames.
+	namesFolders bool
 
 	who      access.Principal
 	session  string          // its id, no secret; "" for a stranger

@@ -2086,7 +2086,7 @@ type SnapshotInfo struct {
 	Bytes uint64 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	// The earlier snapshot at which the plain copy stays; 0: none.
 	Pinned uint64 `protobuf:"varint,5,opt,name=pinned,proto3" json:"pinned,omitempty"`
-	// For PATH: the tree that has the path. It may be one of evicted or deleted files.
+	// In a report: its tree. For PATH: the tree that has the path, which may be one of evicted or deleted files.
 	TreeSha256 string `protobuf:"bytes,6,opt,name=tree_sha256,json=treeSha256,proto3" json:"tree_sha256,omitempty"`
 	// How many files of the snapshot before it it has replaced or removed.
 	LostFiles uint64 `protobuf:"varint,7,opt,name=lost_files,json=lostFiles,proto3" json:"lost_files,omitempty"`

@@ -61,8 +61,12 @@ func AsOf(text string, zone *time.Location) (time.Time, error) {
 	return time.Date(t.Year(), t.Month(), t.Day(), t.Hour(), t.Minute(), t.Second(), t.Nanosecond(), zone), nil
 }
 
-// AsOfNear is AsOf in the zone of now. It also takes the words today and yesterday as dates, with or without a time of day.
+// AsOfNear is AsOf in the zone of now. It also takes the words today and yesterday as dates, with or without a time of day, and
+// times as pages and tables show them.
 func AsOfNear(text string, now time.Time) (time.Time, error) {
+	if t, ok := shownTime(text, now); ok {
+		return t, nil
+	}
 	word, clock, _ := strings.Cut(strings.TrimSpace(text), " ")
 	if back, ok := map[string]int{"today": 0, "yesterday": 1}[strings.ToLower(word)]; ok {
 		text = now.AddDate(0, 0, -back).Format(time.DateOnly) + " " + clock

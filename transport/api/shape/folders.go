@@ -22,6 +22,7 @@ type Folder struct {
 	Running bool      `json:"running" doc:"A run is under way, or has been asked for"`
 	Reason  string    `json:"reason"`
 	Next    *string   `json:"next" doc:"A command that helps"`
+	Held    bool      `json:"held" doc:"A large change waits for approval"`
 	Restore *string   `json:"restore" doc:"While a change waits for approval: the command that undoes it"`
 	Advice  []string  `json:"advice" doc:"Sentences about a destination that is away, with the command for each case"`
 	Bytes   uint64    `json:"bytes"`

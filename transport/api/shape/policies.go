@@ -107,11 +107,22 @@ type PolicyDecision struct {
 
 // HeldRefresh is a large change that waits for approval.
 type HeldRefresh struct {
-	PreviewID string `json:"preview_id" doc:"What an approval names; it is no job preview"`
-	Target    string `json:"target" doc:"The daemon or directory with the backup"`
-	Why       string `json:"why"`
-	Since     Time   `json:"since"`
-	Root      string `json:"root,omitempty" doc:"The content root at the source"`
+	PreviewID string       `json:"preview_id" doc:"What an approval names; it is no job preview"`
+	Target    string       `json:"target" doc:"The daemon or directory with the backup"`
+	Why       string       `json:"why"`
+	Since     Time         `json:"since"`
+	Root      string       `json:"root,omitempty" doc:"The content root at the source"`
+	Path      string       `json:"path" doc:"The directory, as a restore takes it"`
+	DaemonID  string       `json:"daemon_id" doc:"The daemon whose snapshots the steps name"`
+	Steps     []ChangeStep `json:"steps" doc:"The oldest first; at least one"`
+}
+
+// ChangeStep is a snapshot that has replaced or removed many files.
+type ChangeStep struct {
+	Before Time  `json:"before" doc:"The snapshot before it; a restore as of this time undoes the step"`
+	After  Time  `json:"after" doc:"That snapshot"`
+	Lost   int64 `json:"lost" doc:"Files that it has replaced or removed"`
+	Of     int64 `json:"of" doc:"Files before it"`
 }
 
 // RefreshApproval approves held refreshes.

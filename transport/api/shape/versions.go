@@ -38,6 +38,8 @@ type NewRestore struct {
 	Beside  bool      `json:"beside,omitzero" doc:"Restore into a new directory at the top of that root"`
 	Delete  bool      `json:"delete,omitzero" doc:"In place: also take away the files that did not exist then"`
 	AddOnly bool      `json:"add_only,omitzero" doc:"In place: add the files that are missing, and replace none"`
+	Start   bool      `json:"start,omitzero" doc:"Start it as soon as its preview has passed"`
+	Approve bool      `json:"approve,omitzero" doc:"If the whole directory then equals the snapshot, approve that as a large change"`
 }
 
 // Restore brings files back from a backup.
@@ -60,6 +62,8 @@ type RestorePart struct {
 	From     JobPeer         `json:"from"`
 	To       JobPeer         `json:"to"`
 	Root     string          `json:"root" doc:"The content root there"`
+	Holder   string          `json:"holder" doc:"The destination or daemon that it comes from"`
+	Into     string          `json:"into" doc:"The directory, or else the daemon and its root"`
 	AsOf     Time            `json:"as_of" doc:"The time of the snapshot"`
 	Added    uint64          `json:"added"`
 	Replaced uint64          `json:"replaced"`

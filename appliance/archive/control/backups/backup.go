@@ -90,6 +90,8 @@ type Progress struct {
 	LaterChanges int    `json:"later_changes,omitempty"`
 	// Restores are the steps that a user has taken since the large change, which are no damage.
 	Restores []Step `json:"restores,omitempty"`
+	// RestoredTree is a state that they have restored, and approved in advance.
+	RestoredTree string `json:"restored_tree,omitempty"`
 	// PinnedSince is when a run first reported the large change, and NewestAt when the scan of Newest began.
 	PinnedSince time.Time `json:"pinned_since,omitzero"`
 	NewestAt    time.Time `json:"newest_at,omitzero"`

@@ -16,6 +16,7 @@ import (
 // have begun before the pinned snapshot, or after a change of their own.
 type Step struct {
 	After time.Time `json:"after"` // the snapshot before it
+	At    time.Time `json:"at,omitzero"`
 	Lost  int64     `json:"lost"`
 	Of    int64     `json:"of"`
 }
@@ -37,7 +38,9 @@ func (p *Progress) noteLargeChange(rows []Snapshot, pinned int64, limit int) {
 		}
 	}
 	p.Pinned = rows[at]
-	stepOf := func(i int) Step { return Step{After: rows[i-1].At, Lost: rows[i].Lost, Of: rows[i-1].Files} }
+	stepOf := func(i int) Step {
+		return Step{After: rows[i-1].At, At: rows[i].At, Lost: rows[i].Lost, Of: rows[i-1].Files}
+	}
 	first := at + 1
 	for first > 1 && rows[first-1].Lost > snapshot.FewFiles {
 		first--
@@ -91,6 +94,35 @@ func (j *judge) lastPinned() *Backup {
 		}
 	}
 	return best
+}
+
+// LargeChange is what a user needs to undo one.
+type LargeChange struct {
+	Holder uuid.UUID // the daemon whose snapshots the steps are
+	Steps  []Step    // the oldest first; at least one
+}
+
+// heldChange is nil unless one waits for approval.
+func (j *judge) heldChange() *LargeChange {
+	if j.HoldID() == uuid.Nil {
+		return nil
+	}
+	b := j.lastPinned()
+	if len(b.Changes) == 0 { // no single snapshot has lost a file, as after a migration
+		return &LargeChange{b.To.ID, []Step{{After: b.Pinned.At, At: b.Newest.At, Lost: max(0, b.Pinned.Files-b.Newest.Files), Of: b.Pinned.Files}}}
+	}
+	return &LargeChange{b.To.ID, b.Changes}
+}
+
+// approveRestored accepts the state that a user has restored. Any other, such as one with new damage, still waits for them.
+func (p *Progress) approveRestored(tree string) {
+	switch {
+	case p.RestoredTree == "":
+	case p.Newest.Pinned == 0:
+		p.RestoredTree = ""
+	case tree == p.RestoredTree:
+		p.RestoredTree, p.Approved = "", uint64(p.Newest.Number)
+	}
 }
 
 // undoCommand leaves the time to the user if there are several steps.

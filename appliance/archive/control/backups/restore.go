@@ -60,9 +60,12 @@ type Restore struct {
 
 // Plan is what goes where, and how that has gone.
 type Plan struct {
-	Path     string   `json:"path"` // as typed
-	Delete   bool     `json:"delete,omitempty"`
-	AddOnly  bool     `json:"add_only,omitempty"`
+	Path    string `json:"path"` // as typed
+	Delete  bool   `json:"delete,omitempty"`
+	AddOnly bool   `json:"add_only,omitempty"`
+	// Start runs it once its preview has passed. Approve has its backups follow it, even if that is a large change.
+	Start    bool     `json:"start,omitempty"`
+	Approve  bool     `json:"approve,omitempty"`
 	IsBeside bool     `json:"is_beside,omitempty"`
 	Beside   string   `json:"beside,omitempty"` // the name of the new directory
 	Parts    []*Part  `json:"parts"`
@@ -98,6 +101,7 @@ type Part struct {
 	Spares []Origin `json:"spares,omitempty"`
 	To     Peer     `json:"to"`
 	Root   string   `json:"root"`
+	Into   string   `json:"into"`  // that root, as users know it
 	Scope  []byte   `json:"scope"` // a stored pb.BackupScope
 	// Reached is the last state whose step it has done.
 	Reached  RestoreState `json:"reached,omitempty"`
@@ -236,13 +240,17 @@ func (s *Service) turnRestore(ctx context.Context, ref string, to RestoreState, 
 		case !may(r, tx.Now()):
 			return fault.New(fault.Conflict, "restore %s has changed nothing", human.ShortID(r.ID.String()))
 		}
-		r.State, r.Error = to, ""
-		for _, p := range r.Parts {
-			p.Reached, p.Problems, p.Preview.First = "", nil, nil
-		}
+		r.turn(to)
 		tx.Hint(func() { s.withWorker(r.ID, func(w *worker) { w.run.stop() }) })
 		return s.save(ctx, tx, r)
 	})
+}
+
+func (r *Restore) turn(to RestoreState) {
+	r.State, r.Error = to, ""
+	for _, p := range r.Parts {
+		p.Reached, p.Problems, p.Preview.First = "", nil, nil
+	}
 }
 
 // driveRestore starts the next part of an open restore, and otherwise returns when to try again. It needs the lock.
@@ -336,8 +344,11 @@ func (s *Service) noteStep(ctx context.Context, was *Restore, i int, report *pb.
 		case isDone:
 			r.State = step.done
 		}
+		if r.State == Previewed && r.Start {
+			r.turn(Running)
+		}
 		if isFinal && was.State != Previewing {
-			if err := s.runAfterRestore(tx, p); err != nil {
+			if err := s.runAfterRestore(tx, p, r.Approve && was.State == Running); err != nil {
 				return err
 			}
 		}
@@ -359,13 +370,16 @@ func (s *Service) noteDamage(tx *store.Tx, o Origin, lost Problem) error {
 }
 
 // runAfterRestore has the restored directory backed up, which also ends a large change that the restore has undone.
-func (s *Service) runAfterRestore(tx *store.Tx, part *Part) error {
+func (s *Service) runAfterRestore(tx *store.Tx, part *Part, approve bool) error {
 	return s.decide(tx, func(b *Backup, _ []*Backup) error {
 		if b.From.ID != part.To.ID || b.SourceRoot != part.Root {
 			return nil
 		}
 		tx.Hint(func() { s.Retry(b) })
 		return change(tx, b, func(p *Progress) {
+			if p.RestoredTree = ""; approve {
+				p.RestoredTree = part.Tree
+			}
 			if p.IsRestored = true; p.Newest.Pinned != 0 {
 				p.Restores = append(p.Restores, Step{After: p.Newest.At, Lost: int64(part.Preview.Replaced + part.Preview.Removed)})
 			}

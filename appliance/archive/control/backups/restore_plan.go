@@ -30,6 +30,8 @@ type Request struct {
 	Beside   bool
 	Delete   bool
 	AddOnly  bool
+	// Start and Approve are as in Plan.
+	Start, Approve bool
 }
 
 // Plan chooses a snapshot of each directory that a path means, and where its files go. It stores nothing.
@@ -43,7 +45,7 @@ func (s *Service) Plan(ctx context.Context, q Request) (*Restore, error) {
 		return nil, err
 	}
 	names, byDirectory := f.byDirectory()
-	r := &Restore{ID: uuid.New(), Plan: Plan{Path: q.Path, Delete: q.Delete, AddOnly: q.AddOnly, IsBeside: q.Beside}}
+	r := &Restore{ID: uuid.New(), Plan: Plan{Path: q.Path, Delete: q.Delete, AddOnly: q.AddOnly, IsBeside: q.Beside, Start: q.Start, Approve: q.Approve}}
 	for _, why := range f.unasked {
 		r.Warnings = append(r.Warnings, "a backup that may be newer is left out: "+why)
 	}
@@ -130,6 +132,9 @@ func (s *Service) partOf(ctx context.Context, c *catalog, from response, q Reque
 	p.To = Peer{to.ID, to.Name}
 	if p.Root, err = s.rootFor(ctx, to, from.held, q.Root); err != nil {
 		return nil, err
+	}
+	if p.Into = to.Name + ":" + p.Root; to.Name == from.source.GetDaemon() && p.Root == from.source.GetRootId() {
+		p.Into = from.fullPath("")
 	}
 	p.Scope, err = archive.Stored(c.scopeOf(from.held))
 	return p, err

@@ -40,6 +40,7 @@ func (r *run) write(ctx context.Context, q *pb.BackupRequest, change func(*Progr
 			p.PinnedSince = time.Time{}
 		}
 		change(p, report)
+		p.approveRestored(report.GetNewest().GetTreeSha256())
 		p.Listed, p.History = response.GetSnapshotsSha256(), historyOf(response.GetKept())
 		around, err := selectSnapshotsFrom(tx, r.No, newest.Pinned, stepsShown)
 		p.noteLargeChange(around, newest.Pinned, r.Policy.ChangeLimit)

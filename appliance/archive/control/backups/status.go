@@ -58,8 +58,9 @@ type Status struct {
 	Troubles []Finding // all that need a user
 	AsOf     time.Time // of a safe one
 	Running  bool
-	Restore  string   // while a large change waits for approval: the command that undoes it
-	Advice   []string // commands that may help, each with its condition
+	Restore  string       // while a large change waits for approval: the command that undoes it
+	Held     *LargeChange // that one
+	Advice   []string     // commands that may help, each with its condition
 }
 
 // Statuses judges all backups, the oldest first.
@@ -136,7 +137,7 @@ func (j *judge) status() Status {
 	j.damage()
 	j.pending()
 	j.unproven()
-	s := Status{Backup: j.Backup, Running: j.activity.isRunning || j.isRetrying(), Restore: j.undoCommand(), Advice: j.advice()}
+	s := Status{Backup: j.Backup, Running: j.activity.isRunning || j.isRetrying(), Restore: j.undoCommand(), Held: j.heldChange(), Advice: j.advice()}
 	s.Troubles = slices.DeleteFunc(slices.Clone(j.findings), func(f Finding) bool { return f.Trouble == "" })
 	if i := slices.IndexFunc(j.findings, func(f Finding) bool { return f.State != "" }); i >= 0 {
 		s.Finding = j.findings[i]

@@ -122,7 +122,8 @@ func (pl *planner) statusRows(b *backups.Status) (rows []Decision) {
 			if b.Restore != "" {
 				row.Why += "; if the change is not yours, undo it: `" + b.Restore + "`"
 			}
-			row.Held = &HeldChange{ID: b.HoldID(), Root: b.SourceRoot, Target: b.Holder(), Since: b.PinnedSince, later: b.LaterChanges}
+			row.Held = &HeldChange{ID: b.HoldID(), Root: b.SourceRoot, Target: b.Holder(), Since: b.PinnedSince, later: b.LaterChanges,
+				LargeChange: b.Held}
 		}
 		rows = append(rows, row)
 	}
@@ -148,6 +149,7 @@ type HeldChange struct {
 	Root   string    // of the source
 	Target string
 	Since  time.Time
+	*backups.LargeChange
 
 	later int // further large changes since
 }

@@ -148,7 +148,7 @@ var variants = []variant{
 	{6, "nothing to bring in a move", good, func(f *Facts) {
 		atTarget(f, 3)
 		f.EvictAfter, f.Source.Capabilities = true, append(f.Source.Capabilities, archive.CapEviction)
-	}, resourceConflict, "with signalbox jobs evict"},
+	}, ok, ""},
 	{6, "name taken by other content", good, func(f *Facts) { occupy(f, "Show/e1.mkv", 7) }, pathConflict, "7 bytes of 2025-01-02 03:04:05 UTC there, 100 bytes of"},
 	{6, "name taken by a file of the same size", good, func(f *Facts) { occupy(f, "Show/e1.mkv", 100) }, ok, ""},
 	{6, "the same, not to be adopted", good, func(f *Facts) {

@@ -83,6 +83,7 @@ func (c *call) reportOf(r *snapshot.Result, err error) (*pb.BackupReport, error)
 		return nil
 	})
 	report, room := &pb.BackupReport{Newest: history.Info(r.Snapshot), Problems: all}, c.room/2
+	report.Newest.TreeSha256 = r.Snapshot.Tree.String()
 	for _, p := range r.Unread {
 		if p.Cause == snapshot.Busy && len(report.Busy) < archive.MaxBusyPaths && len(p.Path) < room {
 			report.Busy, room = append(report.Busy, p.Path), room-len(p.Path)

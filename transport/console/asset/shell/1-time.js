@@ -14,6 +14,7 @@ function useZone(timeZone) {
   formats = {today: format({...clock, ...minute}), earlier: format({...day, ...minute}), date: format({dateStyle: 'short'}),
     clock: format(clock), day: format(day), full: format({...day, year: 'numeric', timeZoneName: 'short'})};
   const zone = document.documentElement.dataset.zone = formats.clock.resolvedOptions().timeZone;
+  document.cookie = `signalbox_zone=${zone}; path=${base}; max-age=31536000; samesite=lax`; // forms read times in it
   $('#zone')?.replaceChildren(zone.replaceAll('_', ' '));
   $$('time[title]').forEach(time => time.removeAttribute('title'));
   showTimes();
@@ -41,7 +42,8 @@ function showTimes(root = document) {
     time.title ||= formats.full.format(at);
     const format = !('said' in time.dataset) ? formats.day : formats.date.format(at) === formats.date.format(now) ? formats.today : formats.earlier;
     const text = 'ago' in time.dataset ? (time.dataset.ago ? elapsed : age)(now - at) : Math.abs(now - at) > 180 * 86400e3 ? time.title : format.format(at);
-    if (time.textContent !== text) time.textContent = text;
+    const exact = time.dataset.fraction ? text.replace(/:\d\d:\d\d/, `$&${time.dataset.fraction}`) : text;
+    if (time.textContent !== exact) time.textContent = exact;
   }
 }
 
