@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path"
 	"strings"
+	"time"
 
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/optional"
@@ -40,7 +41,7 @@ func showDirectory(o *cli.Options, page *shape.SnapshotFilePage) error {
 		if f.Evicted {
 			name += " (evicted)"
 		}
-		rows = append(rows, []string{fileSize(f), o.Out.When(f.Mtime), name})
+		rows = append(rows, []string{fileSize(f), modified(o, f), name})
 	}
 	summary := human.Plural(page.Total, "entry", "entries") + " as of " + o.Out.Exact(page.Snapshot.AsOf)
 	return showBackupList(o, []string{"SIZE", "MODIFIED", "NAME"}, rows, summary, page.BackupPlace, page.NextCursor)
@@ -69,7 +70,7 @@ func showHistory(one, many string) func(*cli.Options, *shape.SnapshotFilePage) e
 		var rows [][]string
 		for _, f := range page.Items {
 			state := cmp.Or(map[string]string{"changed": "replaced", "removed": "deleted"}[optional.Value(f.Change)], "newest")
-			rows = append(rows, []string{o.Out.Exact(f.AsOf), state, fileSize(f), o.Out.When(f.Mtime), marked(f.Path, f)})
+			rows = append(rows, []string{o.Out.Exact(f.AsOf), state, fileSize(f), modified(o, f), marked(f.Path, f)})
 		}
 		return showBackupList(o, []string{"AS OF", "STATE", "SIZE", "MODIFIED", "PATH"}, rows, human.Plural(page.Total, one, many), page.BackupPlace, page.NextCursor)
 	}
@@ -83,6 +84,13 @@ func marked(name string, f shape.SnapshotFile) string {
 		return name + " -> " + optional.Value(f.Target)
 	}
 	return name
+}
+
+func modified(o *cli.Options, f shape.SnapshotFile) string {
+	if f.Mtime == nil {
+		return "-"
+	}
+	return o.Out.Exact(shape.Time(f.Mtime.Std().Truncate(time.Second)))
 }
 
 func fileSize(f shape.SnapshotFile) string {

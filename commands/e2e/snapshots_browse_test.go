@@ -58,6 +58,7 @@ func TestTheServerAndTheDiskListAlike(t *testing.T) {
 			t.Errorf("%s: the server lists\n%s\nand the disk\n%s", command, fromServer, fromDisk)
 		}
 	}
+	r.says("signalbox snapshots diff Photos --as-of 2020-01-01; echo exit $?", "the oldest is of", fmt.Sprint("exit ", cli.ExitConflict))
 	r.says("signalbox snapshots list "+r.usb, "one of the copies", copied)
 
 	r.says(`signalbox snapshots extract Photos --into all && echo "differences: [$(rsync -aHAXnci --delete --exclude /.archive-control Photos/ all/)]"`, "differences: []")

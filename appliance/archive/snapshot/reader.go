@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -82,6 +83,31 @@ func (r *Reader) Names() (names []string, err error) {
 // List visits the entries of one tree, in the order of their names. An entry is valid until visit returns.
 func (r *Reader) List(ctx context.Context, tree Hash, visit func(*Entry) error) error {
 	return r.forest(ctx).compare("", Hash{}, tree, func(_ string, _, e *Entry) error { return visit(e) })
+}
+
+// Walk visits the entries at every depth of the tree of dir, but for the pages that isNew refuses. It passes over damage, and returns the first.
+func (r *Reader) Walk(ctx context.Context, dir string, tree Hash, isNew func(dir string, page Hash) bool, visit func(dir string, e *Entry)) error {
+	if tree == (Hash{}) || !isNew(dir, tree) {
+		return nil
+	}
+	page, err := r.forest(ctx).page(tree)
+	if err != nil || page == "" {
+		return cmp.Or(err, errMalformed)
+	}
+	pages, err := listedPages(page)
+	for _, h := range pages {
+		err = cmp.Or(err, r.Walk(ctx, dir, h, isNew, visit))
+	}
+	var e Entry
+	for d := (decoder{rest: page[1:]}); page[0] == entriesPage && d.rest != ""; {
+		if err := d.entry(&e); err != nil {
+			return err
+		}
+		if visit(dir, &e); e.isDir() {
+			err = cmp.Or(err, r.Walk(ctx, join(dir, e.Name), e.Hash, isNew, visit))
+		}
+	}
+	return err
 }
 
 // Lookup returns nil if the tree has no such path.

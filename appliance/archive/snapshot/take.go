@@ -170,7 +170,8 @@ func (s *session) adopt(first Hash) error {
 		return err
 	}
 	maps.Copy(s.forest.made, found.pages)
-	adopted := &Snapshot{Time: s.now, State: State{Tree: found.Tree, Attrs: found.Attrs}}
+	// It is dated before the run's own snapshot, so that a time tells the two apart.
+	adopted := &Snapshot{Time: s.now.Add(-time.Second), State: State{Tree: found.Tree, Attrs: found.Attrs}}
 	if _, err := s.claimFor(adopted); err != nil {
 		return err
 	}

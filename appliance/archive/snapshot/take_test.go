@@ -237,6 +237,9 @@ func TestACopyByRsyncIsTheFirstSnapshot(t *testing.T) {
 	wantEqual(t, "sent", sent, "edited")
 	wantSame(t, "the plain copy", r.src, r.dst)
 	wantFiles(t, r.extract(r.records()[0]), "same", "one", "edited", "old", "deleted", "last")
+	if adopted := r.records()[0]; !adopted.Time.Before(result.Snapshot.Time) {
+		t.Errorf("no time selects the copy: it is of %s, and the next snapshot of %s", adopted.Time, result.Snapshot.Time)
+	}
 }
 
 func TestAnInterruptedFirstRunResumes(t *testing.T) {

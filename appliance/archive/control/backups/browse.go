@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/kit/fault"
@@ -52,7 +53,11 @@ func (s *Service) Locate(ctx context.Context, typed string, holder uuid.UUID, as
 // Query asks about the path.
 func (l *Located) Query(ctx context.Context, q *pb.BackupQuery) (*pb.BackupResponse, error) {
 	q.Path = l.File.GetPath()
-	return l.s.query(ctx, l.at.place, q)
+	r, err := l.s.query(ctx, l.at.place, q)
+	if _, isOfTime := detailOf(err).GetDetails()[archive.DetailOldest]; isOfTime {
+		return nil, errNotThen(l.at.fullPath(q.Path), detailOf(err))
+	}
+	return r, err
 }
 
 // Fetch is a history.Remote. It asks the daemon for more only when the last bytes were read.

@@ -250,12 +250,9 @@ const directoriesShown = 10
 // explain says why no backup has a path.
 func (c *catalog) explain(typed string, atThatTime *pb.ErrorDetail, unasked []string, isBackedUp bool) error {
 	name := archive.Clip(typed, 300)
-	oldest, _ := time.Parse(time.RFC3339Nano, atThatTime.GetDetails()[archive.DetailOldest])
 	switch {
-	case !oldest.IsZero():
-		return fault.New(fault.Conflict, "there is no backup of %q from that time; the oldest is of %s", name, Moment(oldest)).At("as_of")
 	case atThatTime != nil:
-		return fault.New(fault.Conflict, "%q did not exist at that time; `signalbox snapshots versions PATH` shows its versions", name).At("as_of")
+		return errNotThen(typed, atThatTime)
 	case len(unasked) > 0:
 		return fault.New(fault.Unavailable, "no backup that can be reached has %q: %s", name, strings.Join(unasked, "; "))
 	case isBackedUp:
@@ -277,4 +274,13 @@ func (c *catalog) explain(typed string, atThatTime *pb.ErrorDetail, unasked []st
 		hints = append(hints, "; "+fault.Message(c.failures[no]))
 	}
 	return fault.New(fault.NotFound, "no known backup has %q%s", name, strings.Join(hints[:min(len(hints), directoriesShown)], "")).At("path")
+}
+
+// errNotThen explains a detail that has archive.DetailOldest.
+func errNotThen(typed string, detail *pb.ErrorDetail) error {
+	name := archive.Clip(typed, 300)
+	if oldest, _ := time.Parse(time.RFC3339Nano, detail.GetDetails()[archive.DetailOldest]); !oldest.IsZero() {
+		return fault.New(fault.Conflict, "there is no backup of %q from that time; the oldest is of %s", name, Moment(oldest)).At("as_of")
+	}
+	return fault.New(fault.Conflict, "%q did not exist at that time; `signalbox snapshots versions PATH` shows its versions", name).At("as_of")
 }

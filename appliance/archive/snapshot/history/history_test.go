@@ -70,6 +70,7 @@ func TestWhatAThinnedHistoryLists(t *testing.T) {
 		{&pb.BackupQuery{Topic: search, Words: "r old/"}, "old/" + resume + " removed"},
 		{&pb.BackupQuery{Topic: search, Words: "rie"}, "brief 3 removed"},
 		{&pb.BackupQuery{Topic: search, Words: "cv"}, "cv 2 removed"},
+		{&pb.BackupQuery{Topic: search, Words: "cv", Path: "cv"}, "cv 2 removed"},
 		{&pb.BackupQuery{Topic: search, Words: "a", Path: "films"}, "films/a 5"},
 		{&pb.BackupQuery{Topic: versions}, "brief 3 removed, cv 2 removed, cv 1 changed, kind 7 removed, same 6 changed"},
 		{&pb.BackupQuery{Topic: versions, Path: "same", WithNewest: true}, "same 6, same 6 changed"},
@@ -121,6 +122,19 @@ func TestDamageIsAnnouncedAndTheRestIsListed(t *testing.T) {
 	}
 	if r := d.ask(&pb.BackupQuery{Topic: versions, Path: "first"}); listed(r) != "first 1 removed" || r.GetWarning() == "" {
 		t.Errorf("the versions are %v", r)
+	}
+}
+
+func TestASearchReadsAllPagesOfALargeDirectory(t *testing.T) {
+	d := newDisk(t)
+	for i, last := range []string{"z-old=1", "z-new=22"} {
+		first, second := d.tree("a-new=333"), d.tree(last)
+		index := append(append([]byte{'I'}, first[:]...), second[:]...)
+		d.write(pageFile(sha256.Sum256(index)), index)
+		d.add(snapshot.Snapshot{Time: day(i), Tree: sha256.Sum256(index)})
+	}
+	if got := listed(d.ask(&pb.BackupQuery{Topic: search, Words: "-"})); got != "a-new 3, z-new 2, z-old 1 removed" {
+		t.Error(got)
 	}
 }
 

@@ -2,19 +2,13 @@ package history
 
 import (
 	"cmp"
-	"maps"
-	"path"
 	"slices"
-	"strings"
+	"sync"
 	"time"
-
-	"signalbox/appliance/archive/files/pathrule"
-	"signalbox/appliance/archive/snapshot"
-	"signalbox/appliance/kit/input"
 )
 
 // backwards visits the records from the newest on, each with the snapshot that follows it. That is nil for the newest, and for deleted
-// files. Comparing the two reads no page that they share, so a year costs what has changed in it.
+// files.
 func (h *History) backwards(visit func(r, next *Record) error) error {
 	records := slices.Concat(h.Snapshots, h.orphans)
 	slices.SortFunc(records, func(a, b *Record) int { return cmp.Compare(b.Number, a.Number) })
@@ -33,7 +27,8 @@ func (h *History) backwards(visit func(r, next *Record) error) error {
 	return nil
 }
 
-// versions lists the contents that the files at or below a path have had. A file that was only renamed there is no old version.
+// versions lists the contents that the files at or below a path have had, by comparing each record with the next. A file
+// that was only renamed there is no old version.
 func (c *query) versions() error {
 	var rows []*row
 	later := map[string]*row{}
@@ -42,12 +37,12 @@ func (c *query) versions() error {
 		if isNewest && !c.q.GetWithNewest() {
 			return nil
 		}
-		until := c.until(r, next)
+		until := sync.OnceValue(func() time.Time { return c.until(r, next) })
 		return c.changes(c.r.Path, r, next, func(d change) {
 			if d.Was == nil || isDir(d.Was) || sameContent(d.Was, d.Is) {
 				return
 			}
-			v := &row{path: d.Path, entry: *d.Was, in: r, until: until}
+			v := &row{path: d.Path, entry: *d.Was, in: r, until: until()}
 			switch l := later[d.Path]; {
 			case isNewest:
 			case l != nil && l.in.Deleted && sameContent(&l.entry, d.Was):
@@ -75,31 +70,4 @@ func (h *History) until(r, next *Record) time.Time {
 		return last
 	}
 	return r.AsOf
-}
-
-// search lists each path once, as the last record has it. Its name has all the words; a word with a slash is looked for in the path.
-func (c *query) search() error {
-	words := strings.Fields(input.Fold(c.q.GetWords()))
-	matches := func(spelled string) bool {
-		name := input.Fold(pathrule.Raw(path.Base(spelled)))
-		return !slices.ContainsFunc(words, func(word string) bool {
-			if strings.Contains(word, "/") {
-				return !strings.Contains(input.Fold(pathrule.Raw(spelled)), word)
-			}
-			return !strings.Contains(name, word)
-		})
-	}
-	found := map[string]*row{}
-	err := c.backwards(func(r, next *Record) error {
-		return c.diff(c.r.Path, r, next, func(d snapshot.Change) {
-			if d.Was == nil || found[d.Path] != nil || !matches(d.Path) {
-				return
-			}
-			if found[d.Path] = (&row{path: d.Path, entry: *d.Was, in: r}); next != nil || r.Deleted {
-				found[d.Path].change = removed
-			}
-		})
-	})
-	c.addSorted(slices.Collect(maps.Values(found)))
-	return err
 }
