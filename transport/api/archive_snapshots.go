@@ -29,7 +29,7 @@ func snapshotRoutes() []route {
 		route{at: "GET " + base + "/versions", id: "listSnapshotVersions", also: unreachable,
 			op:    withQuery[shape.SnapshotVersionsQuery, shape.SnapshotFilePage]((*API).listSnapshotVersions),
 			about: "List the versions of a file, or of all files in a directory, the newest included."},
-		route{at: "GET " + base + "/download", id: "downloadSnapshotFile", asWrite: true, forms: file, also: []int{429},
+		route{at: "GET " + base + "/download", id: "downloadSnapshotFile", asWrite: true, forms: file, also: []int{409, 429},
 			op: withQuery[shape.SnapshotDownload, written[none]]((*API).downloadSnapshotFile),
 			about: "Download a version of a file. It needs the permission to restore, and is audited. If the bytes have another hash than the " +
 				"snapshot, the response is 409 or ends before its Content-Length."},

@@ -102,14 +102,14 @@ func (rt route) authorize(who access.Principal, project uuid.UUID) error {
 	case anywhere:
 		return nil
 	case own:
-		return access.AuthorizeSomewhere(who, rt.resource, rt.write, rt.role)
+		return access.AuthorizeSomewhere(who, rt.resource, rt.needsWrite(), rt.role)
 	case inProject:
 		at = &project
 		if rt.resource == "" { // the handler knows the rest
 			return access.Reaches(who, at)
 		}
 	}
-	return access.Authorize(who, rt.resource, rt.write, rt.role, at)
+	return access.Authorize(who, rt.resource, rt.needsWrite(), rt.role, at)
 }
 
 // personal reports whether every person may use the route, whatever their memberships. Its handler holds them to what is theirs:
@@ -142,7 +142,7 @@ func (a *API) noProject(rt route, c *call, missing error) error {
 		}
 		return cmp.Or(access.Reaches(c.who, &p.ID), c.resolveRefusal(), missing)
 	}
-	return cmp.Or(access.Authorize(c.who, rt.resource, rt.write, rt.role, &p.ID), missing)
+	return cmp.Or(access.Authorize(c.who, rt.resource, rt.needsWrite(), rt.role, &p.ID), missing)
 }
 
 // mayHere checks a right in the project that depends on the request.

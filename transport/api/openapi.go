@@ -132,7 +132,7 @@ func (rt route) permission() openapi.Permission {
 	p.Role = string(rt.role)
 	switch {
 	case rt.resource == "":
-	case rt.write:
+	case rt.needsWrite():
 		p.Scope = access.ScopeResource(rt.resource) + ":write"
 	default:
 		p.Scope = access.ScopeResource(rt.resource) + ":read"

@@ -86,7 +86,7 @@ func (s section) of(rows ...route) []route {
 			rt.resource = cmp.Or(rt.resource, s.readResource)
 		}
 		rt.where, rt.resource = cmp.Or(rt.where, s.where), cmp.Or(rt.resource, s.resource)
-		if rt.write = rt.method != http.MethodGet && !rt.readOnly || rt.asWrite; rt.write {
+		if rt.write = rt.method != http.MethodGet && !rt.readOnly; rt.needsWrite() {
 			rt.role = cmp.Or(rt.role, s.writers)
 		} else {
 			rt.role = cmp.Or(rt.role, s.readers)
@@ -98,6 +98,9 @@ func (s section) of(rows ...route) []route {
 	}
 	return rows
 }
+
+// needsWrite says which scope and role the route asks for.
+func (rt route) needsWrite() bool { return rt.write || rt.asWrite }
 
 // routes returns the table.
 func routes() []route {
