@@ -13,8 +13,8 @@ import (
 	"signalbox/appliance/kit/human"
 )
 
-// Directory is a directory as its owner names it. The two ends of a backup are such, and each has a daemon of its own, so that one
-// which is away stops no other.
+// Directory is a directory as its owner names it. The two ends of a backup are such. Each is a daemon of its own to the server, so that
+// one which is away stops no other, and one process runs all those of a machine.
 type Directory struct {
 	Machine string `json:"machine"` // see MachineName
 	Path    string `json:"path"`    // absolute and clean
@@ -80,17 +80,16 @@ func pathName(dir string) string {
 // DaemonName is that of the directory's daemon. It follows from the directory alone, so that a new server finds the daemon again.
 func (d Directory) DaemonName() string { return d.Machine + "." + pathName(d.Path) }
 
-// NamesOtherPath reports a DaemonName that was made for another path.
-func NamesOtherPath(daemon, dir string) bool {
-	_, name, made := strings.Cut(daemon, ".")
-	return made && name != pathName(dir)
+// MachineOf is the machine in a DaemonName; "" for a name without one.
+func MachineOf(daemon string) string {
+	if machine, _, found := strings.Cut(daemon, "."); found {
+		return machine
+	}
+	return ""
 }
 
-// RootID is that of the directory, and of its copy in each destination.
-func (d Directory) RootID() string { return RootIDOf(d.DaemonName()) }
-
-// RootIDOf is the RootID for a DaemonName.
-func RootIDOf(daemon string) string { return strings.ToLower(daemon) }
+// RootID is that of the directory at its daemon.
+func (d Directory) RootID() string { return strings.ToLower(d.DaemonName()) }
 
 // OwnersPath names a place, which begins with the ID of a root, so that users can type it. In the directory of a backup that is
 // MACHINE:PATH, and elsewhere DAEMON:PLACE.
@@ -116,20 +115,26 @@ const DaemonsDir = "signalbox-daemon"
 
 // BackedUpDirectory is the directory of a backup that a daemon serves as a root. ok is false for any other root.
 func BackedUpDirectory(daemon, root, rootPath string) (d Directory, ok bool) {
-	machine, _, _ := strings.Cut(daemon, ".")
-	d = Directory{machine, rootPath}
+	d = Directory{MachineOf(daemon), rootPath}
 	return d, rootPath != "" && d.DaemonName() == daemon && d.RootID() == root
 }
 
-// IfDeleted says how to make a missing directory ready for its restore. Nothing does that unasked, since its disk may only be unmounted.
+// RecoverCommand creates a missing directory and restores it. Nothing does that unasked, since its disk may only be unmounted.
+func (d Directory) RecoverCommand() string {
+	return "signalbox folders recover " + human.ShellWord(d.String())
+}
+
+// IfDeleted says how a missing directory comes back.
 func (d Directory) IfDeleted() string {
-	config := path.Join("~", DaemonsDir, d.DaemonName(), "daemon.toml")
-	return fmt.Sprintf("if it was deleted or its disk is new, run `mkdir -p %s && signalbox daemon accept %s --empty --config %s` on %s, "+
-		"and then restore it", human.ShellWord(d.Path), d.RootID(), config, d.Machine)
+	return "if it was deleted or its disk is new, run `" + d.RecoverCommand() + "`"
 }
 
 // IfMoved says how a backup follows a directory to another path.
-func (d Directory) IfMoved() string {
-	return "if it was renamed or moved, run `signalbox folders add NEW --to DESTINATION --take-over` and `signalbox folders remove " +
-		human.ShellWord(d.String()) + "`"
+func (d Directory) IfMoved(to string) string {
+	return fmt.Sprintf("if it was renamed or moved, run `signalbox folders add %s:NEW --to %s --take-over`", d.Machine, human.ShellWord(to))
+}
+
+// AcceptCommand marks the directory as its daemon's again. It is run on its machine.
+func (d Directory) AcceptCommand() string {
+	return "signalbox daemon accept " + human.ShellWord(d.Path)
 }

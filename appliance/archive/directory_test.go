@@ -18,7 +18,7 @@ func TestEachDirectoryHasItsOwnDaemonName(t *testing.T) {
 	} {
 		d, err := NewDirectory(c.machine, c.path)
 		name := d.DaemonName()
-		if err != nil || c.want != "" && name != c.want || len(name) > 43 || NamesOtherPath(name, d.Path) || !NamesOtherPath(name, "/else") {
+		if err != nil || c.want != "" && name != c.want || len(name) > 43 || MachineOf(name) != d.Machine {
 			t.Errorf("%s:%s is named %q (%v)", c.machine, c.path, name, err)
 		}
 		if other, taken := seen[d.RootID()]; taken {

@@ -48,9 +48,6 @@ func OwnerOf(path string) string {
 	return cmp.Or(ownerOf(path).Daemon, ownerOf(marker).Daemon)
 }
 
-// RootIDAt is the ID with which a directory is marked; "" if it has no mark.
-func RootIDAt(path string) string { return ownerOf(path).Root }
-
 // IsBackupCopy reports a directory that a destination keeps. The destination finds it only by its mark.
 func IsBackupCopy(path string) bool {
 	path, err := filepath.EvalSymlinks(path)

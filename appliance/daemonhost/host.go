@@ -164,7 +164,8 @@ func (h *Host) build(ctx context.Context, again bool) (err error) {
 		Routes:  h.routeKinds(list, shares), Devices: h.roots.devices, CreateRoot: createRoot, CheckDisks: h.awaitDiskCheck,
 		Workers: daemon.Workers{TransfersPerRoot: c.Work.TransfersPerRoot, VerifiesPerRoot: c.Work.VerifiesPerRoot}, Clock: h.o.Clock,
 		CannotStart: h.cannotStart, Client: h.content.client, Publishing: publish, Notify: h.notice, Hooks: h.o.Hooks})
-	if err == nil && (again || h.roots.absent != nil) {
+	// A user waits for the end of a backup that is restarted at a new path, which the server last knew as away.
+	if _, isOfBackup := DirectoryOf(c); err == nil && (again || isOfBackup || h.roots.absent != nil) {
 		h.engine.ReportDisks(h.roots.absent)
 	}
 	return err

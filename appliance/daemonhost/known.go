@@ -120,7 +120,7 @@ func (k *knownRoots) reopen(c *daemonconfig.Config, r daemonconfig.Root, hook be
 func errNoDirectory(c *daemonconfig.Config, r daemonconfig.Root) error {
 	advice := "mount its disk"
 	if d, ok := archive.BackedUpDirectory(c.Name, r.ID, r.Path); ok {
-		advice = "if its disk is not mounted, mount it; " + d.IfDeleted() + "; " + d.IfMoved()
+		advice = "if its disk is not mounted, mount it; " + d.IfDeleted() + "; " + d.IfMoved("DESTINATION")
 	}
 	return fmt.Errorf("root %s: there is no directory %s; %s", r.ID, r.Path, advice)
 }

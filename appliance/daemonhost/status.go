@@ -223,18 +223,7 @@ type statusServer struct {
 	path   string
 }
 
-// serveStatus listens on a socket that only the daemon's own user may use.
 func serveStatus(path string, read func(context.Context) (Status, error), stop func()) (*statusServer, error) {
-	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("status socket: %w", err)
-	}
-	l, err := listenOnSocket(path)
-	if err != nil {
-		return nil, fmt.Errorf("status socket: %w", err)
-	}
-	if err := os.Chmod(path, 0o600); err != nil {
-		return nil, errors.Join(fmt.Errorf("status socket: %w", err), l.Close())
-	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /status", func(w http.ResponseWriter, r *http.Request) {
 		out, err := read(r.Context())
@@ -246,7 +235,22 @@ func serveStatus(path string, read func(context.Context) (Status, error), stop f
 		_ = json.NewEncoder(w).Encode(out)
 	})
 	mux.HandleFunc("POST /stop", serveStop(stop))
-	s := &statusServer{server: &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second}, path: path}
+	return serveSocket(path, mux)
+}
+
+// serveSocket listens on a socket that only the daemon's own user may use.
+func serveSocket(path string, handler http.Handler) (*statusServer, error) {
+	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("status socket: %w", err)
+	}
+	l, err := listenOnSocket(path)
+	if err != nil {
+		return nil, fmt.Errorf("status socket: %w", err)
+	}
+	if err := os.Chmod(path, 0o600); err != nil {
+		return nil, errors.Join(fmt.Errorf("status socket: %w", err), l.Close())
+	}
+	s := &statusServer{server: &http.Server{Handler: handler, ReadHeaderTimeout: 5 * time.Second}, path: path}
 	go func() { _ = s.server.Serve(l) }()
 	return s, nil
 }
@@ -273,24 +277,28 @@ func notRunning(socket string, err error) bool {
 }
 
 // ReadStatus asks a running daemon.
-func ReadStatus(ctx context.Context, socket string) (Status, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://daemon/status", nil)
+func ReadStatus(ctx context.Context, socket string) (s Status, err error) {
+	err = ask(ctx, socket, http.MethodGet, "/status", &s)
+	return s, err
+}
+
+func ask(ctx context.Context, socket, method, path string, into any) error {
+	req, err := http.NewRequestWithContext(ctx, method, "http://daemon"+path, nil)
 	if err != nil {
-		return Status{}, err
+		return err
 	}
 	res, err := socketClient(socket, 10*time.Second).Do(req)
 	if err != nil {
 		if notRunning(socket, err) {
-			return Status{}, ErrNotRunning
+			return ErrNotRunning
 		}
-		return Status{}, err
+		return err
 	}
 	defer func() { _ = res.Body.Close() }()
 	if res.StatusCode != http.StatusOK {
-		return Status{}, fmt.Errorf("the daemon answered %s", res.Status)
+		return fmt.Errorf("the daemon answered %s", res.Status)
 	}
-	var s Status
-	return s, json.NewDecoder(res.Body).Decode(&s)
+	return json.NewDecoder(res.Body).Decode(into)
 }
 
 // isRefused reports that a socket's file is there and nobody listens on it.

@@ -22,7 +22,10 @@ func serveStop(stop func()) http.HandlerFunc {
 
 // Stop ends the daemon of a data directory as SIGTERM does, if it runs, and returns when it has stopped its work.
 func Stop(ctx context.Context, dataDir string) error {
-	socket := filepath.Join(dataDir, SocketFile)
+	return stopAt(ctx, filepath.Join(dataDir, SocketFile))
+}
+
+func stopAt(ctx context.Context, socket string) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://daemon/stop", nil)
 	if err != nil {
 		return err

@@ -30,7 +30,7 @@ func TestOneCheckNoticesADiskThatHasGoneOrIsBack(t *testing.T) {
 	r.unplug()
 	f := r.onlyFolder()
 	advice := strings.Join(f.Advice, "\n")
-	if f.State != "at_risk" || f.Next != nil || !strings.Contains(advice, "--max-away 30d") || !strings.Contains(advice, "daemon accept destination --empty") {
+	if f.State != "at_risk" || f.Next != nil || !strings.Contains(advice, "--max-away 30d") || !strings.Contains(advice, "daemon accept /backup --empty") {
 		t.Fatalf("without the disk: %+v", f)
 	}
 	must(t, os.Remove(r.to.path))

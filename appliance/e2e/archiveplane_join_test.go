@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -40,6 +41,41 @@ func TestADeadJoinLinkStaysDead(t *testing.T) {
 	r.Do("POST", r.fill("/people/$ann/disable"), nil, http.StatusOK, nil)
 	r.Do("POST", r.fill("/people/$ann/enable"), nil, http.StatusOK, nil)
 	redeem("of a user who was disabled meanwhile", http.StatusGone)
+}
+
+func TestADaemonVouchesOnlyForWhatWasInvitedOnItsMachine(t *testing.T) {
+	t.Parallel()
+	r := newAccessRig(t, appliancetest.Start(t))
+	first, forgotten := r.NewMachine("desk.docs"), r.NewMachine("desk.old")
+	first.Start()
+	forgotten.Start()
+	var ours, old shape.Daemon
+	var token shape.DaemonToken
+	r.Do("GET", "/daemons/"+first.ID.String(), nil, http.StatusOK, &ours)
+	r.Do("GET", "/daemons/"+forgotten.ID.String(), nil, http.StatusOK, &old)
+	r.Do("DELETE", "/daemons/"+old.ID, nil, http.StatusNoContent, nil)
+	r.Do("POST", "/daemon-token", nil, http.StatusOK, &token)
+	for _, name := range []string{"desk.music", "nas.backup"} {
+		r.Do("POST", "/daemon-invitations", shape.NewDaemonInvitation{Name: name}, http.StatusCreated, nil)
+	}
+	for _, c := range []struct {
+		why, name, token, id, epoch string
+		want                        int
+	}{
+		{"no token", "desk.music", "", ours.ID, ours.StateEpoch, http.StatusGone},
+		{"another database", "desk.music", token.Token, ours.ID, old.StateEpoch, http.StatusGone},
+		{"a forgotten voucher", "desk.music", token.Token, old.ID, old.StateEpoch, http.StatusGone},
+		{"another machine", "nas.backup", token.Token, ours.ID, ours.StateEpoch, http.StatusGone},
+		{"no invitation", "desk.mail", token.Token, ours.ID, ours.StateEpoch, http.StatusGone},
+		{"invited", "desk.music", token.Token, ours.ID, ours.StateEpoch, http.StatusOK},
+		{"used up", "desk.music", token.Token, ours.ID, ours.StateEpoch, http.StatusGone},
+	} {
+		line := fmt.Sprintf(`POST /daemon/v2/join {"name":%q,"client_id":%q,"token":%q,"voucher":{"client_id":%q,"state_epoch":%q}}`,
+			c.name, uuid.New(), c.token, c.id, c.epoch)
+		if status, _ := r.try("stranger", line); status != c.want {
+			t.Errorf("%s: %d, want %d", c.why, status, c.want)
+		}
+	}
 }
 
 func TestARemovedDaemonStaysOut(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/rs/zerolog"
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/config"
@@ -28,7 +29,8 @@ func NewDaemonCommand(opts *cli.Options) *cobra.Command {
 		Short: "Run and manage an archive daemon on this machine",
 		Long: `A daemon holds content on one machine and does the work of archive jobs there. It connects out to the
 server ("signalbox serve"). A daemon keeps its own database and needs one configuration file. Without --config,
-that of the only daemon in ~/signalbox-daemon or of the installed service is used.
+that of the only daemon in ~/signalbox-daemon or of the installed service is used. The directories and destinations
+of "signalbox folders" count as one daemon, whose configuration is ~/signalbox-daemon itself.
 
 "signalbox daemons" shows the daemons that the server knows.`,
 		Example: `  signalbox daemon join LINK
@@ -38,9 +40,9 @@ that of the only daemon in ~/signalbox-daemon or of the installed service is use
 	}
 	cmd.PersistentFlags().StringVar(&file, "config", "", "configuration file of the daemon (SIGNALBOX_DAEMON_CONFIG)")
 	load := func() (*daemonconfig.Config, error) { return loadDaemonConfig(opts, file) }
-	cmd.AddCommand(newDaemonRunCommand(opts, load), newDaemonJoinCommand(opts, &file), newDaemonInitCommand(opts, &file),
-		newDaemonCheckCommand(opts, load), newDaemonAcceptCommand(opts, load), newDaemonStatusCommand(opts, load),
-		newDaemonRollbackCommand(opts, load))
+	cmd.AddCommand(newDaemonRunCommand(opts, &file), newDaemonJoinCommand(opts, &file), newDaemonInitCommand(opts, &file),
+		newDaemonCheckCommand(opts, &file), newDaemonAcceptCommand(opts, &file), newDaemonStatusCommand(opts, &file),
+		newDaemonRollbackCommand(opts, load), newDaemonLeaveCommand(opts))
 	if opts.GOOS != "linux" {
 		for _, sub := range cmd.Commands() {
 			sub.Args = cobra.ArbitraryArgs
@@ -65,19 +67,7 @@ func daemonFile(o *cli.Options, flag string) (string, error) {
 	return flag, nil
 }
 
-func loadDaemonConfig(o *cli.Options, flag string) (*daemonconfig.Config, error) {
-	file, err := findDaemonFile(o, flag)
-	if err != nil {
-		return nil, err
-	}
-	c, err := daemonconfig.Load(file)
-	if invalid := (*config.InvalidError)(nil); errors.As(err, &invalid) || errors.Is(err, os.ErrNotExist) {
-		return nil, &cli.UsageError{Err: err}
-	}
-	return c, err
-}
-
-func newDaemonRunCommand(opts *cli.Options, load func() (*daemonconfig.Config, error)) *cobra.Command {
+func newDaemonRunCommand(opts *cli.Options, flag *string) *cobra.Command {
 	return &cobra.Command{
 		Use:   "run",
 		Short: "Run the daemon",
@@ -89,7 +79,14 @@ the daemon reports when it is ready (Type=notify).`,
   SIGNALBOX_DAEMON_CONFIG=nas.toml signalbox daemon run`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := load()
+			file, err := findDaemonFile(opts, *flag)
+			if err != nil {
+				return err
+			}
+			if m, ok := machineAt(file); ok {
+				return runMachine(cmd.Context(), opts, m)
+			}
+			c, err := loadDaemonFile(file)
 			if err != nil {
 				return err
 			}
@@ -98,11 +95,15 @@ the daemon reports when it is ready (Type=notify).`,
 	}
 }
 
-func runDaemon(ctx context.Context, o *cli.Options, c *daemonconfig.Config) error {
+func daemonLogger(o *cli.Options, c *daemonconfig.Config) zerolog.Logger {
 	log, _ := server.NewLogger(o.Stdio.Err, config.Log{Level: c.Log.Level, Format: c.Log.Format}, o.Stdio.IsTerminal)
-	defer heap.Tighten()()
-	version := cli.ReadVersion(o.Assets.Version).Version
+	return log
+}
+
+func runDaemon(ctx context.Context, o *cli.Options, c *daemonconfig.Config) error {
+	log, version := daemonLogger(o, c), cli.ReadVersion(o.Assets.Version).Version
 	notifier := transport.NewServiceManager(o.Stdio.Getenv, os.Getpid())
+	defer heap.Tighten()()
 	h, err := daemonhost.New(ctx, daemonhost.Options{Config: c, Version: version, Log: log, Migrating: server.ExtendStart(notifier, log)})
 	if store.InUse(err) {
 		return &cli.ExitError{Code: cli.ExitConflict, Msg: err.Error(),
@@ -111,31 +112,56 @@ func runDaemon(ctx context.Context, o *cli.Options, c *daemonconfig.Config) erro
 	if err != nil {
 		return err
 	}
+	return runAsService(ctx, log, notifier, func(ctx context.Context, ready func()) error {
+		return errors.Join(h.Run(ctx, func() {
+			log.Info().Str("version", version).Str("name", c.Name).Str("client_id", c.ClientID).Str("control", c.Control).Str("data_dir", c.DataDir).Msg("ready")
+			ready()
+		}), h.Close())
+	})
+}
+
+// runMachine runs the daemons of all backups in this process.
+func runMachine(ctx context.Context, o *cli.Options, m daemonhost.Machine) error {
+	log, version := daemonLogger(o, daemonconfig.Default()), cli.ReadVersion(o.Assets.Version).Version
+	defer heap.Tighten()()
+	options := daemonhost.MachineOptions{Log: log, Options: func(c *daemonconfig.Config) daemonhost.Options {
+		return daemonhost.Options{Config: c, Version: version, Log: daemonLogger(o, c).With().Str("name", c.Name).Logger()}
+	}}
+	err := runAsService(ctx, log, transport.NewServiceManager(o.Stdio.Getenv, os.Getpid()), func(ctx context.Context, ready func()) error {
+		return m.Run(ctx, options, ready)
+	})
+	if errors.Is(err, daemonhost.ErrMachineRuns) {
+		return &cli.ExitError{Code: cli.ExitConflict, Msg: daemonhost.ErrMachineRuns.Error(), Hint: "see `signalbox daemon status`"}
+	}
+	return err
+}
+
+// runAsService ends at a signal, and keeps systemd informed.
+func runAsService(ctx context.Context, log zerolog.Logger, notifier *transport.ServiceManager, run func(ctx context.Context, ready func()) error) error {
 	ctx, stop := cli.HandleSignals(ctx, log, func() { log.Info().Msg("SIGHUP: a daemon reads its configuration only when it starts") })
 	defer stop()
 	watching, quiet := context.WithCancel(ctx)
 	defer quiet()
-	err = h.Run(ctx, func() {
-		log.Info().Str("version", version).Str("name", c.Name).Str("client_id", c.ClientID).Str("control", c.Control).Str("data_dir", c.DataDir).Msg("ready")
+	err := run(ctx, func() {
 		if err := notifier.Ready(); err != nil {
 			log.Warn().Err(err).Msg("could not notify systemd")
 		}
 		go notifier.Watchdog(watching, clock.System(), func() bool { return true })
 	})
 	_ = notifier.Stopping() // it is on its way out
-	if err := errors.Join(err, h.Close()); err != nil {
+	if err != nil {
 		return fmt.Errorf("daemon: %w", err)
 	}
 	log.Info().Msg("stopped")
 	return nil
 }
 
-func newDaemonStatusCommand(opts *cli.Options, load func() (*daemonconfig.Config, error)) *cobra.Command {
+func newDaemonStatusCommand(opts *cli.Options, flag *string) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
 		Short: "Show what the running daemon is doing",
 		Long: `Show the running daemon's connection, jobs, routes and undelivered events, read from the socket in its data directory.
-Exit code 6 if it is not running.
+Exit code 6 if it is not running. For the backups of a machine, it has a line for each directory.
 
 For each disk other than that of the data directory, it says whether the disk is away or can be unplugged, and flushes an idle one.
 
@@ -145,13 +171,17 @@ database, trash that the daemon has no record of, and old versions kept by refre
   signalbox daemon status --config nas.toml --json`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := load()
+			all, err := loadDaemonConfigs(opts, *flag)
 			if err != nil {
 				return err
 			}
+			if len(all) > 1 {
+				return showMachineStatus(cmd.Context(), opts, all)
+			}
+			c := all[0]
 			s, err := daemonhost.ReadStatus(cmd.Context(), daemonSocket(c))
 			if errors.Is(err, daemonhost.ErrNotRunning) {
-				return &cli.UnreachableError{Target: "the daemon at " + daemonSocket(c), Hint: "start it with: signalbox daemon run", Err: err}
+				return errNotRunning(c, err)
 			}
 			if err != nil {
 				return err
@@ -163,15 +193,8 @@ database, trash that the daemon has no record of, and old versions kept by refre
 
 func showDaemonStatus(o *cli.Options, s daemonhost.Status) error {
 	return o.Print(cli.Doc("daemon", s), func() error {
-		connection := s.Connection
-		if s.Mismatch != "" {
-			connection += "; " + s.Mismatch
-		}
-		if s.Refusal != "" {
-			connection += "; refused by the server: " + cli.OneLine(s.Refusal)
-		}
 		err := o.Out.Facts([2]string{"Client ID", s.ClientID}, [2]string{"State epoch", s.StateEpoch}, [2]string{"Control", s.Control},
-			[2]string{"Connection", connection}, [2]string{"Generation", fmt.Sprint(s.Generation)},
+			[2]string{"Connection", connectionText(s)}, [2]string{"Generation", fmt.Sprint(s.Generation)},
 			[2]string{"Inventory revision", fmt.Sprint(s.InventoryRevision)}, [2]string{"Events to deliver", fmt.Sprint(s.OutboxDepth)},
 			[2]string{"Busy workers", fmt.Sprint(s.BusyWorkers)})
 		if err != nil {

@@ -25,13 +25,16 @@ const (
 	daemonPoll     = 100 * time.Millisecond
 )
 
-// unitOf is the name of a daemon's service.
-func unitOf(c *daemonconfig.Config) string {
+// process is how `daemon run` is started for a configuration, with the paths of its unit and of its log without systemd.
+type process struct{ config, unit, log string }
+
+// processOf is that of a daemon that runs alone.
+func processOf(c *daemonconfig.Config) process {
 	unit := "signalbox-daemon-" + c.Name + ".service"
-	if !regexp.MustCompile(`^[\w.-]+$`).MatchString(unit) { // the names of units are ASCII
-		return "signalbox-daemon-" + c.ClientID + ".service"
+	if !regexp.MustCompile(`^[\w.-]+$`).MatchString(unit) || unit == machineUnit { // the names of units are ASCII
+		unit = "signalbox-daemon-" + c.ClientID + ".service"
 	}
-	return unit
+	return process{config: c.File(), unit: filepath.Join(filepath.Dir(c.File()), unit), log: beside(c.File(), ".log")}
 }
 
 func connected(ctx context.Context, c *daemonconfig.Config) bool {
@@ -56,24 +59,24 @@ func awaitDaemon(ctx context.Context, condition func() bool) bool {
 	return true
 }
 
-// runInBackground starts a daemon that outlives the terminal, and waits until the server has accepted it.
-func (j *join) runInBackground(ctx context.Context, c *daemonconfig.Config) error {
-	ended, err := j.spawn()
-	isConnected := awaitDaemon(ctx, func() bool {
+// runInBackground starts a process that outlives the terminal, and waits until it is up.
+func (p process) runInBackground(ctx context.Context, isUp func() bool) error {
+	ended, err := p.spawn()
+	inTime := awaitDaemon(ctx, func() bool {
 		select {
 		case end := <-ended:
 			exit, ok := errors.AsType[*exec.ExitError](end)
 			if !ok || exit.ExitCode() != cli.ExitConflict {
 				err = errDaemonEnded
-			} else if !running(ctx, c) { // another process has the data directory, and is just starting or ending
-				ended, err = j.spawn()
+			} else if !isUp() { // another process has its files, and is just starting or ending
+				ended, err = p.spawn()
 			}
 		default:
 		}
-		return err != nil || connected(ctx, c)
+		return err != nil || isUp()
 	})
-	if !isConnected || errors.Is(err, errDaemonEnded) {
-		return fmt.Errorf("daemon %s has not connected to the server; see %s", c.Name, j.beside(".log"))
+	if !inTime || errors.Is(err, errDaemonEnded) {
+		return fmt.Errorf("the daemon has not connected to the server; see %s", p.log)
 	}
 	return err
 }
@@ -81,17 +84,17 @@ func (j *join) runInBackground(ctx context.Context, c *daemonconfig.Config) erro
 var errDaemonEnded = errors.New("the daemon has ended")
 
 // spawn starts the daemon's process, and returns a channel that gets the result of waiting for it.
-func (j *join) spawn() (<-chan error, error) {
+func (p process) spawn() (<-chan error, error) {
 	program, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
-	log, err := os.OpenFile(j.beside(".log"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	log, err := os.OpenFile(p.log, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
 		return nil, err
 	}
 	defer log.Close()
-	cmd := exec.Command(program, "daemon", "run", "--config", j.file)
+	cmd := exec.Command(program, "daemon", "run", "--config", p.config)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = "/", log, log // a working directory would keep its disk from being unmounted
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := cmd.Start(); err != nil {
@@ -100,16 +103,4 @@ func (j *join) spawn() (<-chan error, error) {
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
 	return ended, nil
-}
-
-// stopDaemon ends a daemon of this machine, however it was started. With disable, its service no longer starts with the machine.
-func stopDaemon(ctx context.Context, c *daemonconfig.Config, disable bool) error {
-	if unit := unitOf(c); cli.Exists(filepath.Join(filepath.Dir(c.File()), unit)) {
-		verb := []string{"stop", unit}
-		if disable {
-			verb = []string{"disable", "--now", unit}
-		}
-		_ = systemctl(ctx, verb...) // the unit may never have been enabled
-	}
-	return daemonhost.Stop(ctx, c.DataDir)
 }

@@ -19,7 +19,7 @@ func daemonSocket(c *daemonconfig.Config) string {
 	return filepath.Join(c.DataDir, daemonhost.SocketFile)
 }
 
-func newDaemonCheckCommand(opts *cli.Options, load func() (*daemonconfig.Config, error)) *cobra.Command {
+func newDaemonCheckCommand(opts *cli.Options, flag *string) *cobra.Command {
 	var offline bool
 	cmd := &cobra.Command{
 		Use:   "check",
@@ -37,21 +37,34 @@ management. To test a path it briefly writes a small file there.`,
   signalbox daemon check --config nas.toml --offline --json`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := load()
+			all, err := loadDaemonConfigs(opts, *flag)
 			if err != nil {
 				return err
 			}
-			ctx, cancel := context.WithTimeout(cmd.Context(), 2*time.Minute)
-			defer cancel()
-			findings := daemonhost.Inspect(ctx, c, !offline)
-			if !offline {
-				findings = append(findings, inspectConnection(ctx, c)...)
+			var findings []daemonhost.Finding
+			for _, c := range all {
+				for _, f := range inspectDaemon(cmd.Context(), c, offline) {
+					if dir, _ := daemonhost.DirectoryOf(c); len(all) > 1 {
+						f.Subject = dir.Path + ": " + f.Subject
+					}
+					findings = append(findings, f)
+				}
 			}
 			return showDaemonCheck(opts, findings)
 		},
 	}
 	cmd.Flags().BoolVar(&offline, "offline", false, "do not contact the server or the torrent client")
 	return cmd
+}
+
+func inspectDaemon(ctx context.Context, c *daemonconfig.Config, offline bool) []daemonhost.Finding {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	findings := daemonhost.Inspect(ctx, c, !offline)
+	if !offline {
+		findings = append(findings, inspectConnection(ctx, c)...)
+	}
+	return findings
 }
 
 // inspectConnection asks the running daemon, because only that has presented the token. It finds nothing if none runs.

@@ -34,21 +34,27 @@ import (
 // in a list of processes. Each later step can fail and be repeated.
 type join struct {
 	*cli.Options
-	link     archivejoin.Link
-	in       daemonInit
-	end      backupEnd
-	quiet    bool // it is a step of another command
-	atServer bool // the server is known to run on this machine
-	file     string
-	existing *daemonconfig.Config // of an earlier run; may be nil
-	findings []daemonhost.Finding
+	link      archivejoin.Link
+	in        daemonInit
+	end       backupEnd
+	machine   *localMachine       // nil: the daemon is to have a process of its own
+	voucher   voucher             // zero with a link
+	server    *archivejoin.Server // nil until it is found
+	hasWarned bool                // of another server's token
+	quiet     bool                // it is a step of another command
+	atServer  bool                // the server is known to run on this machine
+	file      string
+	existing  *daemonconfig.Config // of an earlier run; may be nil
+	findings  []daemonhost.Finding
 }
 
 func newDaemonJoinCommand(opts *cli.Options, file *string) *cobra.Command {
 	var start string
+	var directories directoryFlags
+	var ends []backupEnd
 	j := &join{Options: opts}
 	cmd := &cobra.Command{
-		Use:   "join LINK",
+		Use:   "join [LINK]",
 		Short: "Set this machine up as a daemon, with a link from the server",
 		Long: `Set this machine up as a daemon. LINK comes from "signalbox daemons invite" or the console, and hands over the token that all
 daemons share. Run it as a user who may read and write the content.
@@ -57,22 +63,34 @@ It finds the torrent client, runs the checks of "daemon check", writes the confi
 offers to start the daemon as a systemd service. --content alone means a plain directory. Without a terminal nothing is asked, and
 nothing is started without --start.
 
-"signalbox folders add" prints this command with --folder or --destination. It then asks nothing, and starts the daemon as a
-service, or in the background where there is no systemd.
+"signalbox folders add" prints this command with --folder or --destination. It then asks nothing, and one service runs all such
+directories of the machine, or one process in the background where there is no systemd. Only the first needs a LINK.
 
 If a step fails, repeat the command with the same link. An existing configuration for the same server is kept.`,
 		Example: `  signalbox daemon join LINK
+  signalbox daemon join --folder ~/Pictures
   signalbox daemon join LINK --content /srv/media --start service
   signalbox daemon join LINK --qbittorrent http://127.0.0.1:8080 --client-user admin --client-password-file qbit.password`,
-		Args:              cobra.ExactArgs(1),
+		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		PreRunE: func(_ *cobra.Command, args []string) (err error) {
-			if j.link, err = archivejoin.Parse(args[0]); err != nil {
-				return cli.Usagef("LINK: %w", err)
+			if len(args) > 0 {
+				if j.link, err = archivejoin.Parse(args[0]); err != nil {
+					return cli.Usagef("LINK: %w", err)
+				}
 			}
-			return j.prepare(*file)
+			if ends, err = directories.ends(cmp.Or(j.in.name, j.link.Name)); err != nil || len(ends) > 0 {
+				return err
+			}
+			if len(args) == 0 {
+				return cli.Usagef("LINK is required, except for a further --folder or --destination; get one with `signalbox daemons invite` on the server")
+			}
+			return j.locate(*file)
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if len(ends) > 0 {
+				return j.joinDirectories(cmd.Context(), ends, *file, start)
+			}
 			c, err := j.run(cmd.Context())
 			if err != nil {
 				return err
@@ -81,7 +99,7 @@ If a step fails, repeat the command with the same link. An existing configuratio
 		},
 	}
 	j.in.addMachineFlags(cmd)
-	j.end.addFlags(cmd)
+	directories.add(cmd, opts)
 	cmd.Flag("name").Usage = "name of this machine; default: the link's, or else the host name"
 	cmd.Flags().Var(&cli.OneOf{Into: &start, Words: []string{startService, startBackground, startForeground, startNo}}, "start",
 		"how to start the daemon: service, background, foreground or no (default: ask on a terminal, or else no)")
@@ -90,20 +108,14 @@ If a step fails, repeat the command with the same link. An existing configuratio
 }
 
 // beside names a file next to the configuration.
-func (j *join) beside(suffix string) string {
-	return strings.TrimSuffix(j.file, filepath.Ext(j.file)) + suffix
+func (j *join) beside(suffix string) string { return beside(j.file, suffix) }
+
+func beside(config, suffix string) string {
+	return strings.TrimSuffix(config, filepath.Ext(config)) + suffix
 }
 
-// prepare does all that needs no server.
-func (j *join) prepare(file string) error {
-	if err := j.nameBackupEnd(); err != nil {
-		return err
-	}
-	if err := j.locate(file); err != nil {
-		return err
-	}
-	return j.planBackupEnd()
-}
+// ownCAFile is where a daemon keeps the CA that its link has pinned.
+func ownCAFile(config string) string { return beside(config, "-ca.pem") }
 
 func (j *join) say(format string, args ...any) {
 	if !j.quiet {
@@ -119,8 +131,8 @@ func (j *join) locate(flag string) (err error) {
 	if err := invite.CheckName(j.in.name); err != nil {
 		return cli.Usagef("--%s", fault.Message(err))
 	}
-	if home := j.Stdio.Getenv("HOME"); flag == "" && j.Stdio.Getenv("SIGNALBOX_DAEMON_CONFIG") == "" && home != "" {
-		flag = configOf(home, j.in.name)
+	if dir := machineOf(j.Options).Dir; flag == "" && j.Stdio.Getenv("SIGNALBOX_DAEMON_CONFIG") == "" && dir != "" {
+		flag = filepath.Join(dir, j.in.name, daemonhost.ConfigFile)
 	}
 	if j.file, err = daemonFile(j.Options, flag); err != nil {
 		return err
@@ -133,13 +145,13 @@ func (j *join) locate(flag string) (err error) {
 	} else if st.Size() == 0 && cli.Exists(j.beside(".joining")) { // an earlier run was killed while it wrote the file
 		return os.Remove(j.file)
 	}
-	if j.existing, err = loadDaemonConfig(j.Options, j.file); err != nil {
+	if j.existing, err = loadDaemonFile(j.file); err != nil {
 		return err
 	}
 	sameServer := j.isServerOf(j.existing)
 	if !sameServer || given != "" && given != j.existing.Name {
 		hint := "name another file with --config"
-		if j.end.path() != "" {
+		if j.end.dir.Path != "" {
 			hint = "if that server is gone, stop the daemon, remove " + filepath.Dir(j.file) + ", and repeat the command with --take-over"
 		} else if !sameServer {
 			hint += fmt.Sprintf("; if that server is gone, set control = %q in this one and repeat the command", archivejoin.ControlURL(j.link.Server))
@@ -164,12 +176,13 @@ func (j *join) run(ctx context.Context) (*daemonconfig.Config, error) {
 	if err != nil {
 		return nil, err
 	}
+	j.server = server
 	if c := j.existing; c != nil {
 		if err := j.redeem(ctx, server, c.ClientID, c.TokenFile); err != nil {
 			return nil, err
 		}
 		j.say("%s exists and is kept as it is", j.file)
-		if err := j.trustAnew(ctx, c, server); err != nil {
+		if err := j.trustAnew(ctx, c); err != nil {
 			return nil, err
 		}
 		return c, j.check(ctx, c)
@@ -191,7 +204,7 @@ func (j *join) run(ctx context.Context) (*daemonconfig.Config, error) {
 		return nil, err
 	}
 	if server.CA != nil {
-		j.CAFile = j.beside("-ca.pem")
+		j.CAFile = ownCAFile(j.file)
 		if err := fsync.Replace(j.CAFile, server.CA); err != nil {
 			return nil, err
 		}
@@ -211,19 +224,19 @@ func (j *join) run(ctx context.Context) (*daemonconfig.Config, error) {
 }
 
 // trustAnew lets the daemon follow a server that was set up anew. That of a backup is stopped, because it reads its CA only when it starts.
-func (j *join) trustAnew(ctx context.Context, c *daemonconfig.Config, server *archivejoin.Server) error {
-	if err := j.renewCA(c, server); err != nil {
+func (j *join) trustAnew(ctx context.Context, c *daemonconfig.Config) error {
+	if err := j.renewCA(c); err != nil {
 		return err
 	}
-	if j.end.path() == "" || connected(ctx, c) {
+	if j.end.dir.Path == "" || connected(ctx, c) {
 		return nil
 	}
-	return stopDaemon(ctx, c, false)
+	return daemonhost.Stop(ctx, c.DataDir)
 }
 
 // renewCA follows a new server in the place of a lost one. A file that the user has named stays as it is.
-func (j *join) renewCA(c *daemonconfig.Config, server *archivejoin.Server) error {
-	file := j.beside("-ca.pem")
+func (j *join) renewCA(c *daemonconfig.Config) error {
+	file, server := ownCAFile(c.File()), j.server
 	if saved, _ := os.ReadFile(file); server.CA == nil || c.TLS.CAFile != file || bytes.Equal(saved, server.CA) {
 		return nil
 	}
@@ -232,6 +245,9 @@ func (j *join) renewCA(c *daemonconfig.Config, server *archivejoin.Server) error
 }
 
 func (j *join) findServer(ctx context.Context) (_ *archivejoin.Server, err error) {
+	if j.server != nil {
+		return j.server, nil
+	}
 	var roots *x509.CertPool
 	if j.CAFile = cmp.Or(j.CAFile, j.Stdio.Getenv("SIGNALBOX_CA_FILE")); j.CAFile != "" {
 		if roots, err = cli.ReadAuthorities(j.CAFile); err != nil {
@@ -282,7 +298,8 @@ func (j *join) redeem(ctx context.Context, server *archivejoin.Server, clientID,
 	if err != nil {
 		return fmt.Errorf("client ID: %w", err)
 	}
-	body, _ := json.Marshal(archivejoin.Request{Code: j.link.Code.Reveal(), ClientID: id, Name: j.in.name})
+	body, _ := json.Marshal(archivejoin.Request{Code: j.link.Code.Reveal(), ClientID: id, Name: j.in.name,
+		Voucher: j.voucher.Voucher, Token: j.voucher.token, Others: j.tokenDigests(ctx, clientID)})
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, server.URL+archivejoin.Path, bytes.NewReader(body))
 	if err != nil {
 		return err
@@ -303,6 +320,10 @@ func (j *join) redeem(ctx context.Context, server *archivejoin.Server, clientID,
 			if cli.Exists(tokenFile) {
 				return nil
 			}
+			if j.voucher.token != "" {
+				return &cli.ExitError{Code: cli.ExitConflict, Msg: "the server does not expect " + j.end.dir.String(),
+					Hint: "run folders add for it on the server first, and this command within 15 minutes"}
+			}
 			refusal.Hint = "get a new one with `signalbox daemons invite` on the server"
 		}
 		return refusal
@@ -311,19 +332,24 @@ func (j *join) redeem(ctx context.Context, server *archivejoin.Server, clientID,
 	if err := json.Unmarshal(body, &got); err != nil || got.Token == "" {
 		return fmt.Errorf("unexpected response; is %s a Signalbox server?", server.URL)
 	}
-	saved := savedToken(tokenFile)
-	if saved == got.Token {
+	if savedToken(tokenFile) != got.Token {
+		j.say("%s handed over the token that all its daemons share; keep %s secret", server.URL, tokenFile)
+	}
+	return j.saveToken(tokenFile, got.Token)
+}
+
+func (j *join) saveToken(file, token string) error {
+	saved := savedToken(file)
+	if saved == token {
 		return nil
 	}
-	if err := fsync.Replace(tokenFile, []byte(got.Token+"\n")); err != nil {
-		return err
+	if saved != "" && !j.hasWarned && (j.existing != nil || file != j.in.tokenFile) {
+		j.hasWarned = true
+		j.Out.Say("warning: %s had the token of another server, or an old one, and now belongs to this server. "+
+			"The other server can no longer use it; to move it back, start that server and set it up there again.",
+			cmp.Or(j.end.dir.Machine, "daemon "+j.in.name))
 	}
-	if saved != "" && j.existing != nil {
-		j.Out.Say("warning: daemon %s had the token of another server, or an old one, and now belongs to this server. "+
-			"The other server can no longer use it; to move it back, start that server and set it up there again.", j.in.name)
-	}
-	j.say("%s handed over the token that all its daemons share; keep %s secret", server.URL, tokenFile)
-	return nil
+	return fsync.Replace(file, []byte(token+"\n"))
 }
 
 // inspect lets a daemon join again or take over although its disk is full: it may have the last copies, which it can still send.
@@ -340,7 +366,7 @@ func (j *join) inspect(ctx context.Context, c *daemonconfig.Config) {
 func (j *join) check(ctx context.Context, c *daemonconfig.Config) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
-	if j.end.path() != "" {
+	if j.end.dir.Path != "" {
 		return j.checkBackupEnd(ctx, c)
 	}
 	j.inspect(ctx, c)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
-	"slices"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
@@ -16,111 +15,210 @@ import (
 	"signalbox/commands/cli"
 )
 
-// backupEnd are the flags of daemon join for the daemon of a directory that is backed up, or of a destination.
+// backupEnd is a directory that is backed up, or a destination. It is zero for any other daemon.
 type backupEnd struct {
-	folder, destination string
-	takeOver            bool
+	dir           archive.Directory
+	isDestination bool
+	takeOver      bool
+	before        beforeFlag
 }
 
-func (e *backupEnd) addFlags(cmd *cobra.Command) {
+// directoryFlags are those of daemon join for the ends of backups.
+type directoryFlags struct {
+	folders, destinations []string
+	takeOver              bool
+	machine               thisMachine
+	before                beforeFlag
+}
+
+func (d *directoryFlags) add(cmd *cobra.Command, o *cli.Options) {
 	f := cmd.Flags()
-	f.StringVar(&e.folder, "folder", "", "directory that is to be backed up; see \"signalbox folders\"")
-	f.StringVar(&e.destination, "destination", "", "directory that is to hold backups")
-	f.BoolVar(&e.takeOver, "take-over", false, "use that directory although it belongs to another daemon, which then loses it")
+	into := func(list *[]string) func(string) error {
+		return func(path string) error {
+			*list = append(*list, path)
+			return nil
+		}
+	}
+	f.Func("folder", "`directory` that is to be backed up; may be repeated; see \"signalbox folders\"", into(&d.folders))
+	f.Func("destination", "`directory` that is to hold backups; may be repeated", into(&d.destinations))
+	f.BoolVar(&d.takeOver, "take-over", false, "use those directories although they were moved, are on a new disk or belong to another daemon")
+	d.machine.addFlag(cmd, o)
+	d.before.add(cmd)
 	for _, other := range []string{"content", "qbittorrent", "transmission", "disk"} {
 		cmd.MarkFlagsMutuallyExclusive("folder", other)
 		cmd.MarkFlagsMutuallyExclusive("destination", other)
 	}
-	cmd.MarkFlagsMutuallyExclusive("folder", "destination")
 }
 
-// path is "" for any other daemon.
-func (e *backupEnd) path() string { return cmp.Or(e.folder, e.destination) }
+// ends checks the directories. name is that of the link or of --name, which is a machine's or that of one of their daemons.
+func (d *directoryFlags) ends(name string) (ends []backupEnd, err error) {
+	d.machine.name = cmp.Or(d.machine.name, archive.MachineOf(name), name)
+	isNamed := archive.MachineOf(name) == ""
+	for i, typed := range append(d.folders, d.destinations...) {
+		flag, end := "--folder", backupEnd{isDestination: i >= len(d.folders), takeOver: d.takeOver, before: d.before}
+		if end.isDestination {
+			flag = "--destination"
+		}
+		if end.dir, err = d.machine.local(flag, typed); err != nil {
+			return nil, err
+		}
+		if end.dir.DaemonName() == name { // the link is redeemed first
+			isNamed, ends = true, append([]backupEnd{end}, ends...)
+		} else {
+			ends = append(ends, end)
+		}
+	}
+	switch {
+	case len(ends) == 0 && (d.takeOver || name != d.machine.name && d.machine.name != archive.MachineOf(name)):
+		return nil, cli.Usagef("--take-over and --machine need --folder or --destination")
+	case d.before.command != nil && len(d.folders) != 1:
+		return nil, cli.Usagef("--before needs exactly one --folder")
+	case len(ends) > 0 && !isNamed:
+		return nil, cli.Usagef("the link was made for another directory than %s", ends[0].dir)
+	}
+	return ends, d.before.check()
+}
 
-// checkOwner refuses a directory that another daemon has marked. c is the configuration of an earlier run, or nil.
-func (e *backupEnd) checkOwner(c *daemonconfig.Config) error {
-	if daemonhost.IsBackupCopy(e.path()) {
-		return &cli.ExitError{Code: cli.ExitConflict, Msg: e.path() + " is the copy of a backup, and its old versions depend on its mark",
+// check refuses a directory that is missing, or that another daemon has marked. c is its daemon, or nil. A missing directory is not
+// created: its disk may only be unmounted.
+func (e backupEnd) check(c *daemonconfig.Config) error {
+	path := e.dir.Path
+	if !isDirectory(path) {
+		return cli.Usagef("there is no directory %s; create it, or mount its disk", path)
+	}
+	if daemonhost.IsBackupCopy(path) {
+		return &cli.ExitError{Code: cli.ExitConflict, Msg: path + " is the copy of a backup, and its old versions depend on its mark",
 			Hint: "to work on these files, restore them with `signalbox versions restore PATH`, or copy them without .archive-control"}
 	}
-	if owner := daemonhost.OwnerOf(e.path()); owner != "" && !e.takeOver && (c == nil || owner != c.ClientID) {
-		return &cli.ExitError{Code: cli.ExitConflict, Msg: e.path() + " belongs to another daemon, of this machine or another",
-			Hint: "if you set it up under another machine name (see `signalbox folders list`), use that name: folders add --machine NAME. " +
-				"If the directory was renamed, moved or copied, or that daemon is no longer used, repeat the command with --take-over"}
+	if owner := daemonhost.OwnerOf(path); owner != "" && !e.takeOver && (c == nil || owner != c.ClientID) {
+		return &cli.ExitError{Code: cli.ExitConflict, Msg: path + " belongs to another daemon, of this machine or another",
+			Hint: "if the directory was renamed, moved or copied, or that daemon is no longer used, repeat the command with --take-over. " +
+				"If this machine had another name before it was reinstalled, add --machine NAME"}
 	}
 	return nil
 }
 
-// existingDirectory makes a typed path absolute. A missing directory is not created: its disk may only be unmounted.
-func existingDirectory(what, typed string) (string, error) {
-	if err := cli.CheckPath(what, typed); err != nil {
-		return "", err
-	}
-	path, err := filepath.Abs(typed)
-	if err == nil && !isDirectory(path) {
-		err = cli.Usagef("%s: there is no directory %s; create it, or mount its disk", what, path)
-	}
-	return path, err
-}
-
-// nameBackupEnd checks the directory, and names the daemon after it unless the link or a flag has.
-func (j *join) nameBackupEnd() (err error) {
-	flag, path := "--folder", &j.end.folder
-	if j.end.destination != "" {
-		flag, path = "--destination", &j.end.destination
-	}
-	if *path == "" {
-		if j.end.takeOver {
-			return cli.Usagef("--take-over needs --folder or --destination")
+// joinDirectories uses the link for the first, whose daemon then vouches for the others.
+func (j *join) joinDirectories(ctx context.Context, ends []backupEnd, file, how string) error {
+	if file != "" || j.Stdio.Getenv("SIGNALBOX_DAEMON_CONFIG") != "" || how == startNo || how == startForeground {
+		if len(ends) > 1 || j.link.Server == "" {
+			return cli.Usagef("--config, --start no and --start foreground need a LINK and one directory")
 		}
-		return nil
+		c, err := j.joinAlone(ctx, ends[0], file)
+		if err != nil {
+			return err
+		}
+		return j.start(ctx, c, how)
 	}
-	if *path, err = existingDirectory(flag, *path); err != nil {
+	j.machine = machineOf(j.Options)
+	j.machine.how, j.quiet = how, true
+	if err := j.machine.adopt(ctx, nil); err != nil {
 		return err
 	}
-	if archive.NamesOtherPath(j.link.Name, *path) {
-		return cli.Usagef("%s: the link was made for another directory than %s", flag, *path)
-	}
-	if j.link.Name == "" && j.in.name == "" {
-		dir, err := archive.NewDirectory(archive.ThisMachine(), *path)
-		if err != nil {
-			return cli.Usagef("%s: %w", flag, err)
+	var c *daemonconfig.Config
+	var err error
+	template := *j
+	for _, end := range ends {
+		*j = template
+		if c, err = j.joinDirectory(ctx, end); err != nil {
+			return err
 		}
-		j.in.name = dir.DaemonName()
+		j.Out.Say("%s is connected", end.dir)
+		template.link.Server = ""
 	}
-	return nil
+	if unit := j.machine.process().unit; cli.Exists(unit) {
+		return j.result(c, new(filepath.Base(unit)))
+	}
+	return j.result(c, nil)
+}
+
+// joinAlone sets up a daemon that is to have a process of its own.
+func (j *join) joinAlone(ctx context.Context, end backupEnd, file string) (*daemonconfig.Config, error) {
+	j.end, j.in.name = end, end.dir.DaemonName()
+	if err := j.locate(file); err != nil {
+		return nil, err
+	}
+	if err := j.planBackupEnd(); err != nil {
+		return nil, err
+	}
+	if _, err := j.run(ctx); err != nil {
+		return nil, err
+	}
+	c, err := daemonconfig.Load(j.file)
+	if err == nil {
+		_, err = end.before.apply(ctx, c)
+	}
+	return c, err
+}
+
+// joinDirectory adds a directory to those of this machine, and starts them all.
+func (j *join) joinDirectory(ctx context.Context, end backupEnd) (*daemonconfig.Config, error) {
+	m := j.machine
+	if m.Dir == "" {
+		return nil, cli.Usagef("HOME is not set; the daemons keep their files in ~/%s", archive.DaemonsDir)
+	}
+	defer func(flag string) { j.CAFile = flag }(j.CAFile) // joining points it at the daemon's own copy
+	if j.link.Server == "" {
+		if err := j.findVoucher(ctx, end.dir); err != nil {
+			return nil, err
+		}
+	}
+	if end.takeOver {
+		if err := m.follow(ctx, end); err != nil {
+			return nil, err
+		}
+	}
+	j.link.Name = ""
+	c, err := j.joinAlone(ctx, end, m.ConfigFileOf(end.dir))
+	if err == nil {
+		err = j.renewOthers(ctx, c)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return c, m.start(ctx, c)
+}
+
+// isKept reports a directory that is allowed already, and needs no check. Its disk may be away.
+func (j *join) isKept() bool {
+	if j.machine == nil {
+		return false
+	}
+	member := j.machine.Member(j.end.dir)
+	// An empty destination may be the mount point of a disk that is only unplugged, so it takes `daemon accept`.
+	return member != nil && member.IsAllowed && (!j.end.takeOver || j.end.isDestination && daemonhost.OwnerOf(j.end.dir.Path) == "")
 }
 
 // planBackupEnd turns the directory into the flags of a new configuration, or checks that the existing one is for it.
 func (j *join) planBackupEnd() error {
-	e, in, c := &j.end, &j.in, j.existing
-	if e.path() == "" {
+	e, in, c := j.end, &j.in, j.existing
+	if c != nil {
+		if served, _ := daemonhost.DirectoryOf(c); served != e.dir || e.isDestination != (c.Destination != "") {
+			return &cli.ExitError{Code: cli.ExitConflict, Msg: j.file + " is for another directory or purpose, and was left as it is",
+				Hint: "remove it if it is no longer used"}
+		}
+	}
+	if j.isKept() {
 		return nil
 	}
-	isFolder := func(r daemonconfig.Root) bool { return r.Kind == daemonconfig.Content && r.Path == e.folder }
-	if c != nil && (c.Destination != e.destination || e.folder != "" && !slices.ContainsFunc(c.Roots, isFolder)) {
-		return &cli.ExitError{Code: cli.ExitConflict, Msg: j.file + " is for another directory, and was left as it is", Hint: "remove it if it is no longer used"}
+	if e.isDestination {
+		in.destination = e.dir.Path
+	} else {
+		in.content = []string{e.dir.RootID() + "=" + e.dir.Path}
 	}
-	if err := e.checkOwner(c); err != nil {
-		return err
-	}
-	in.destination = e.destination
-	if e.folder != "" {
-		in.content = []string{archive.RootIDOf(in.name) + "=" + e.folder}
-	}
-	if e.folder != "" && unix.Access(e.folder, unix.W_OK) != nil && len(in.outbox) == 0 {
+	if !e.isDestination && unix.Access(e.dir.Path, unix.W_OK) != nil && len(in.outbox) == 0 {
 		in.role, in.outbox = "source", []string{string(daemonconfig.Outbox) + "=" + j.beside("-outbox")}
 	}
 	if in.listen.Address == daemonconfig.ListenAuto && len(in.listen.Advertise) == 0 {
 		in.listen.Address = j.backupListenAddress()
 	}
-	return nil
+	return e.check(c)
 }
 
 // backupListenAddress opens no more than is needed: a folder's daemon dials the destination's.
 func (j *join) backupListenAddress() string {
 	switch {
-	case j.end.folder != "":
+	case !j.end.isDestination:
 		return daemonconfig.ListenOff
 	case j.link.LocalOnly():
 		return "127.0.0.1:0"
@@ -130,21 +228,20 @@ func (j *join) backupListenAddress() string {
 
 // checkBackupEnd takes the directory over if that was asked for, and reports only what is wrong.
 func (j *join) checkBackupEnd(ctx context.Context, c *daemonconfig.Config) error {
+	if j.isKept() {
+		return nil
+	}
 	j.keepOutOfSyncthing()
 	j.keepOutOfGit()
 	if j.end.takeOver {
-		root := archive.RootIDOf(c.Name)
-		if j.end.destination != "" {
-			root = daemonconfig.DestinationID
-		}
-		if _, err := daemonhost.TakeOver(c, root); err != nil {
+		if _, err := daemonhost.TakeOver(c, daemonhost.Member{Config: c, Directory: j.end.dir}.RootID()); err != nil {
 			return err
 		}
 	}
 	j.inspect(ctx, c)
 	for _, f := range j.findings {
 		if !f.OK {
-			return fmt.Errorf("%s cannot be used: %s", j.end.path(), f.Text)
+			return fmt.Errorf("%s cannot be used: %s", j.end.dir.Path, f.Text)
 		}
 	}
 	return nil

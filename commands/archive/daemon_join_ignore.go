@@ -14,7 +14,7 @@ import (
 // keepOutOfSyncthing has Syncthing ignore the daemon's working files. It would carry the directory's mark to other machines and
 // theirs back, and each daemon would then take its directory for another disk.
 func (j *join) keepOutOfSyncthing() {
-	file, added, err := ignoreInSyncthing(j.end.path())
+	file, added, err := ignoreInSyncthing(j.end.dir.Path)
 	switch {
 	case err != nil:
 		j.Out.Say("warning: Syncthing shares this directory, and must not share Signalbox's working files; add the line %s to %s (%v)",
@@ -26,7 +26,7 @@ func (j *join) keepOutOfSyncthing() {
 
 // keepOutOfGit has git ignore them too, or they would be committed, and `git clean` would remove the directory's mark.
 func (j *join) keepOutOfGit() {
-	file, added, err := ignoreInGit(j.end.path())
+	file, added, err := ignoreInGit(j.end.dir.Path)
 	switch {
 	case err != nil:
 		j.Out.Say("warning: this directory is in a git repository, which must ignore Signalbox's working files; add the line %s to %s (%v)",

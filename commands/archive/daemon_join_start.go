@@ -33,18 +33,23 @@ func (j *join) start(ctx context.Context, c *daemonconfig.Config, how string) er
 		how = j.askHowToStart(ctx)
 	}
 	var service *string
+	c, err := daemonconfig.Load(j.file)
+	if err != nil {
+		return err
+	}
+	p, isConnected := processOf(c), func() bool { return connected(ctx, c) }
 	byHand := cli.ProgramName() + " daemon run --config " + cli.ShellQuote(j.file)
 	switch how {
 	case startService:
-		unit, err := j.installService(ctx, c)
-		if err != nil {
+		unit := filepath.Base(p.unit)
+		if err := p.installService(ctx, j.Options, isConnected); err != nil {
 			return &cli.ExitError{Code: cli.ExitFailed, Msg: err.Error(),
 				Hint: "the configuration is complete; to start the daemon without a service: " + byHand}
 		}
 		j.Out.Say("daemon %s is connected, and runs as the service %s", c.Name, unit)
 		service = &unit
 	case startBackground:
-		if err := j.runInBackground(ctx, c); err != nil {
+		if err := p.runInBackground(ctx, isConnected); err != nil {
 			return err
 		}
 		j.Out.Say("daemon %s is connected. It is no service, so after a restart of this machine, run: %s", c.Name, byHand)
@@ -67,7 +72,7 @@ func (j *join) result(c *daemonconfig.Config, service *string) error {
 }
 
 func (j *join) askHowToStart(ctx context.Context) string {
-	if j.end.path() != "" { // a backup is meant to run unattended
+	if j.end.dir.Path != "" { // a backup is meant to run unattended
 		if hasSystemd(ctx) {
 			return startService
 		}
@@ -138,27 +143,33 @@ WantedBy=%s
 `, condition, quote(program), strings.ReplaceAll(quote(config), "$", "$$"), map[string]string{"--system": "multi-user.target", "--user": "default.target"}[scope])
 }
 
-// installService writes a unit beside the configuration, has systemd link and start it, and waits until the server has accepted the daemon.
-func (j *join) installService(ctx context.Context, c *daemonconfig.Config) (unit string, err error) {
+// installService writes a unit beside the configuration, has systemd link and start it, and waits until it is up.
+func (p process) installService(ctx context.Context, o *cli.Options, isUp func() bool) error {
 	program, err := os.Executable()
 	if err != nil {
-		return "", err
+		return err
 	}
-	unit = unitOf(c)
-	path := filepath.Join(filepath.Dir(j.file), unit)
-	if err := fsync.Replace(path, []byte(serviceUnit(program, j.file, systemdScope()))); err != nil {
-		return "", err
+	if err := fsync.Replace(p.unit, []byte(serviceUnit(program, p.config, systemdScope()))); err != nil {
+		return err
 	}
-	if err := enableUnit(ctx, path); err != nil {
-		return "", err
+	if err := enableUnit(ctx, p.unit); err != nil {
+		return err
 	}
 	if uid := strconv.Itoa(os.Geteuid()); uid != "0" && !linger(ctx, uid) {
-		j.Out.Say("warning: the service runs only while you are logged in; to change that: sudo loginctl enable-linger %s", uid)
+		o.Out.Say("warning: the service runs only while you are logged in; to change that: sudo loginctl enable-linger %s", uid)
 	}
-	if !awaitDaemon(ctx, func() bool { return connected(ctx, c) }) {
-		return "", fmt.Errorf("the service has not connected to the server; see journalctl %s -u %s", systemdScope(), unit)
+	if !awaitDaemon(ctx, isUp) {
+		return fmt.Errorf("the service has not connected to the server; see journalctl %s -u %s", systemdScope(), filepath.Base(p.unit))
 	}
-	return unit, nil
+	return nil
+}
+
+// removeService stops the service and turns it off, if there is one that this user can reach.
+func (p process) removeService(ctx context.Context) error {
+	if !cli.Exists(p.unit) || systemctl(ctx, "disable", "--now", filepath.Base(p.unit)) != nil { // it may never have been enabled
+		return nil
+	}
+	return os.Remove(p.unit)
 }
 
 // systemUnits is where systemd links the units that root enables.

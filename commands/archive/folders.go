@@ -2,13 +2,11 @@ package archive
 
 import (
 	"context"
-	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance/archive"
 	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
@@ -28,60 +26,9 @@ Each backup is a policy, so "signalbox policies update" changes its settings.`,
   signalbox folders add ~/Documents --to nas:/volume1/backup
   signalbox folders list`,
 	}
-	cmd.AddCommand(newFoldersAddCommand(opts), newFoldersListCommand(opts), newFoldersRunCommand(opts), newFoldersRemoveCommand(opts))
+	cmd.AddCommand(newFoldersAddCommand(opts), newFoldersListCommand(opts), newFoldersRunCommand(opts), newFoldersRecoverCommand(opts),
+		newFoldersRemoveCommand(opts))
 	return cmd
-}
-
-// thisMachine is the machine on which a command runs.
-type thisMachine struct{ name string }
-
-func (m *thisMachine) addFlag(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&m.name, "machine", "", "name of this machine in backups; default: its host name")
-}
-
-func (m *thisMachine) has(d archive.Directory) bool { return d.Machine == m.machineName() }
-
-func (m *thisMachine) machineName() string {
-	if m.name == "" {
-		return archive.ThisMachine()
-	}
-	return archive.MachineName(m.name)
-}
-
-// directory reads [MACHINE:]PATH as rsync does: a colon after a slash is part of the path.
-func (m *thisMachine) directory(what, typed string) (archive.Directory, error) {
-	machine, path, named := strings.Cut(typed, ":")
-	if !named || strings.Contains(machine, "/") {
-		if err := cli.CheckPath(what, typed); err != nil {
-			return archive.Directory{}, err
-		}
-		if typed == "" {
-			return archive.Directory{}, cli.Usagef("%s: is empty", what)
-		}
-		absolute, err := filepath.Abs(typed)
-		if err != nil {
-			return archive.Directory{}, err
-		}
-		machine, path = m.machineName(), absolute
-	}
-	d, err := archive.NewDirectory(machine, path)
-	if err != nil {
-		return d, cli.Usagef("%s: %w", what, err)
-	}
-	return d, nil
-}
-
-// configOf is where daemon join puts the configuration of a daemon by default.
-func configOf(home, name string) string {
-	return filepath.Join(home, archive.DaemonsDir, name, "daemon.toml")
-}
-
-func localConfig(o *cli.Options, name string) (string, error) {
-	home := o.Stdio.Getenv("HOME")
-	if home == "" {
-		return "", cli.Usagef("HOME is not set; the daemons keep their files in ~/%s", archive.DaemonsDir)
-	}
-	return configOf(home, name), nil
 }
 
 func newFoldersListCommand(opts *cli.Options) *cobra.Command {

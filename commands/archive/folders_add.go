@@ -14,13 +14,11 @@ import (
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/invite"
 	"signalbox/appliance/archive/control/policy"
-	"signalbox/appliance/daemonconfig"
 	"signalbox/appliance/daemonhost"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/loop"
 	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
-	"signalbox/transport/archivejoin"
 )
 
 // setupPoll is the pause between two requests of a setup.
@@ -36,26 +34,42 @@ type folderAdd struct {
 	separate, takeOver bool
 	maxAwaySeconds     *int64 // nil: as it is
 	confirm            cli.Confirmation
-	warnedOfRestart    bool
+	machine            *localMachine
+	createsDirectories bool
+	before             beforeFlag
+}
+
+func (a *folderAdd) begin(o *cli.Options) {
+	a.Options, a.client, a.machine = o, o.Client(), machineOf(o)
+}
+
+// addSetupFlags adds those that a recovery has too.
+func (a *folderAdd) addSetupFlags(cmd *cobra.Command, o *cli.Options) {
+	f := cmd.Flags()
+	f.BoolVar(&a.separate, "separate-disks", false, "directory and destination are on different disks; answers the question where that cannot be detected")
+	f.StringVar(&a.address, "address", "", "the server as another machine reaches it, HOST[:PORT] or a URL (default: server.public_url, or the server's host name)")
+	a.addFlag(cmd, o)
+	a.confirm.Add(cmd)
 }
 
 func newFoldersAddCommand(opts *cli.Options) *cobra.Command {
 	var to string
 	var maxAway time.Duration
-	a := &folderAdd{Options: opts}
+	a := &folderAdd{}
 	cmd := &cobra.Command{
 		Use:   "add [MACHINE:]DIRECTORY --to [MACHINE:]DESTINATION",
 		Short: "Back up a directory, and keep its copy up to date",
 		Long: `Back up a directory, and keep its copy up to date. The destination is an existing directory on another disk, and can hold the
 backups of many directories and machines.
 
-For a directory of this machine it starts a daemon, as a systemd service of your user. For one of another machine it prints the
-command to run there, and waits for up to 15 minutes. A daemon serves only the directory that was named on its own machine.
+One systemd service of your user serves all directories of this machine. For a directory of another machine it prints the command
+to run there, and waits for up to 15 minutes. A machine serves only the directories that were named on it.
 
-Repeat the command if a step fails, if the daemons have stopped or are refused, or to change --max-away.
-After a dead disk or a reinstall, or for a directory that was renamed or moved, add --take-over.`,
+Repeat the command if a step fails, if the service has stopped or is refused, or to change --max-away. If the directory or the
+destination has a new path, add --take-over: its backups follow. After a dead disk, see "signalbox folders recover".`,
 		Example: `  signalbox folders add ~/Documents --to /mnt/backup
   signalbox folders add ~/Documents --to /media/ana/usb --max-away 30d
+  signalbox folders add /srv/shop --to /mnt/backup --before 'pg_dump -f shop.sql shop'
   signalbox folders add ~/Documents --to nas:/volume1/backup
   signalbox folders add laptop:/home/ana/Pictures --to /volume1/backup`,
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -80,7 +94,7 @@ After a dead disk or a reinstall, or for a directory that was renamed or moved, 
 				}
 				a.maxAwaySeconds = new(int64(maxAway / time.Second))
 			}
-			a.client = opts.Client()
+			a.begin(opts)
 			if err := cmp.Or(a.dropUser(cmd.Context(), args[0], &a.from), a.dropUser(cmd.Context(), to, &a.to)); err != nil {
 				return err
 			}
@@ -90,49 +104,40 @@ After a dead disk or a reinstall, or for a directory that was renamed or moved, 
 	f := cmd.Flags()
 	f.StringVar(&to, "to", "", "the destination, [MACHINE:]PATH (required)")
 	_ = cmd.MarkFlagRequired("to") // it exists
-	f.BoolVar(&a.separate, "separate-disks", false, "the two are on different disks; answers the question where that cannot be detected")
 	f.BoolVar(&a.takeOver, "take-over", false, "replace the directory's earlier path, disk, machine or daemon")
 	cli.DurationVar(f, &maxAway, "max-away", 0, "how long the destination may be unplugged or off before an alert, such as 30d; applies to all its backups")
-	f.StringVar(&a.address, "address", "", "the server as another machine reaches it, HOST[:PORT] or a URL (default: server.public_url, or the server's host name)")
-	a.addFlag(cmd)
-	a.confirm.Add(cmd)
+	a.before.add(cmd)
+	a.addSetupFlags(cmd, opts)
 	return cmd
 }
 
 func (a *folderAdd) run(ctx context.Context) error {
-	if err := a.check(ctx); err != nil {
+	if err := cmp.Or(a.checkBefore(ctx), a.check(ctx)); err != nil {
 		return err
 	}
-	earlierRoot := ""
-	if a.has(a.from) {
-		earlierRoot = daemonhost.RootIDAt(a.from.Path)
+	rows, err := a.adoptDaemons(ctx)
+	if err == nil && a.takeOver {
+		err = a.replaceEarlier(ctx, rows)
 	}
-	if a.takeOver {
-		if err := a.replaceEarlier(ctx); err != nil {
-			return err
-		}
+	if err == nil {
+		err = a.changeBefore(ctx)
 	}
-	if err := a.takeBackDaemons(ctx); err != nil {
+	if err != nil {
 		return err
 	}
 	setup, err := a.request(ctx)
 	if err != nil {
 		return err
 	}
-	for _, local := range []bool{true, false} { // what the user has to do is printed last
-		for _, d := range setup.Waiting {
-			if a.has(archive.Directory(d.Directory)) != local {
-				continue
-			}
-			if err := a.connect(ctx, d, local); err != nil {
-				return err
-			}
-		}
+	// A directory is allowed only because the user has named it, whatever the server says that it waits for.
+	if err := a.connect(ctx, slices.DeleteFunc(setup.Waiting, func(d shape.AwaitedDaemon) bool {
+		return archive.Directory(d.Directory) != map[bool]archive.Directory{false: a.from, true: a.to}[d.Destination]
+	})); err != nil {
+		return err
 	}
 	if setup, err = a.finish(ctx, setup); err != nil {
 		return err
 	}
-	a.noteEarlierPath(ctx, earlierRoot)
 	doc := cli.Doc("id", setup.ID).With("from", shape.Directory(a.from)).With("to", shape.Directory(a.to))
 	if a.warnOfFullDestination(ctx, setup) {
 		return a.Print(doc, a.Out.Line("the backup of %s to %s is set up, but at risk: the destination is too full", a.from, a.to))
@@ -154,17 +159,64 @@ func (a *folderAdd) request(ctx context.Context) (setup shape.FolderSetup, err e
 	return setup, err
 }
 
+// checkBefore refuses a command for a directory whose configuration this user does not have.
+func (a *folderAdd) checkBefore(ctx context.Context) error {
+	if a.before.command == nil {
+		return nil
+	}
+	daemons, err := a.daemons(ctx)
+	isAnothers := func(d knownDaemon) bool { return d.Name == a.from.DaemonName() && d.Attached && !a.isOurs(d) }
+	if err == nil && (!a.has(a.from) || slices.ContainsFunc(daemons, isAnothers)) {
+		return &cli.ExitError{Code: cli.ExitUsage, Msg: "--before: can be set only on " + a.from.Machine + ", by the user who serves the directory",
+			Hint: "add it there to: signalbox daemon join --folder " + cli.ShellQuote(a.from.Path)}
+	}
+	return cmp.Or(err, a.before.check())
+}
+
+// changeBefore is for a directory that has a daemon already. A new one gets the command when it joins.
+func (a *folderAdd) changeBefore(ctx context.Context) error {
+	member := a.machine.Member(a.from)
+	if member == nil {
+		return nil
+	}
+	wasConnected := connected(ctx, member.Config)
+	if stopped, err := a.before.apply(ctx, member.Config); err != nil || !stopped || !wasConnected {
+		return err
+	}
+	return a.machine.start(ctx, member.Config)
+}
+
+// adoptDaemons lists the backups, and gives their daemons on this machine one process if they still have one each.
+func (a *folderAdd) adoptDaemons(ctx context.Context) ([]shape.Folder, error) {
+	rows, err := listFolders(ctx, a.client, false)
+	if err != nil {
+		return nil, err
+	}
+	var inUse []archive.Directory
+	for _, f := range cli.Values(rows) {
+		inUse = append(inUse, archive.Directory(f.From), archive.Directory(f.To))
+	}
+	return cli.Values(rows), a.machine.adopt(ctx, inUse)
+}
+
+func (a *folderAdd) daemons(ctx context.Context) (list []knownDaemon, err error) {
+	err = a.client.Get(ctx, "/daemons", nil, &list)
+	return list, err
+}
+
 // check refuses what can be seen to be wrong without the daemons, before anything is set up.
 func (a *folderAdd) check(ctx context.Context) error {
-	var daemons []knownDaemon
-	if err := a.client.Get(ctx, "/daemons", nil, &daemons); err != nil {
-		return err
-	}
-	if err := a.checkEnd(ctx, daemons, "DIRECTORY", a.from); err != nil || a.isUnplugged(daemons) {
-		return err
-	}
-	if err := a.checkEnd(ctx, daemons, "--to", a.to); err != nil {
-		return err
+	for _, d := range []archive.Directory{a.from, a.to} {
+		member := a.machine.Member(d)
+		if d == a.to && member != nil && !member.HasDirectory() && a.machine.Member(a.from) != nil {
+			return nil // the mount point says nothing about an unplugged disk, and the destination's daemon knows best what to do
+		}
+		if err := a.checkEnd(ctx, d); err != nil {
+			return err
+		}
+		if err := a.checkLocal(ctx, d, member); err != nil {
+			return err
+		}
 	}
 	if a.has(a.from) && a.has(a.to) && sameDevice(a.from.Path, a.to.Path) {
 		return &cli.ExitError{Code: cli.ExitConflict, Msg: a.from.Path + " and " + a.to.Path + " are on the same disk, so both would be lost with it",
@@ -173,46 +225,35 @@ func (a *folderAdd) check(ctx context.Context) error {
 	return nil
 }
 
-func (a *folderAdd) checkEnd(ctx context.Context, daemons []knownDaemon, what string, d archive.Directory) error {
-	if a.has(d) {
-		return a.checkLocal(daemons, what, d)
-	}
-	return a.checkReach(ctx, daemons, d)
-}
-
-// isUnplugged reports a repeated setup whose destination, on this machine, lacks its disk. The mount point then says nothing about
-// that disk, and the destination's daemon knows best what to do.
-func (a *folderAdd) isUnplugged(daemons []knownDaemon) bool {
-	c, err := a.localDaemon(a.to.DaemonName())
-	if err != nil || !a.has(a.to) || daemonhost.OwnerOf(a.to.Path) == c.ClientID {
-		return false
-	}
-	return slices.ContainsFunc(daemons, func(d knownDaemon) bool { return d.ID == c.ClientID }) &&
-		slices.ContainsFunc(daemons, func(d knownDaemon) bool { return d.Name == a.from.DaemonName() })
-}
-
-func (a *folderAdd) checkLocal(daemons []knownDaemon, what string, d archive.Directory) error {
-	if a.GOOS != "linux" {
+// checkEnd refuses a directory whose daemon could not join.
+func (a *folderAdd) checkEnd(ctx context.Context, d archive.Directory) error {
+	daemons, err := a.daemons(ctx)
+	switch {
+	case err != nil:
+		return err
+	case !a.has(d):
+		return a.checkReach(ctx, daemons, d)
+	case a.GOOS != "linux":
 		return cli.Exitf(cli.ExitFailed, "%s cannot be used: the archive daemon runs only on Linux", d)
 	}
-	if _, err := existingDirectory(what, d.Path); err != nil {
-		return err
+	if i := slices.IndexFunc(daemons, func(known knownDaemon) bool { return known.Name == d.DaemonName() }); i >= 0 {
+		return a.checkKnown(daemons[i], d)
 	}
-	for _, known := range daemons {
-		if known.Name == d.DaemonName() {
-			return a.checkKnown(known, d)
-		}
-	}
-	existing, _ := a.localDaemon(d.DaemonName()) // usually there is none
-	return (&backupEnd{folder: d.Path, takeOver: a.takeOver}).checkOwner(existing)
+	return nil
 }
 
-func (a *folderAdd) localDaemon(name string) (*daemonconfig.Config, error) {
-	file, err := localConfig(a.Options, name)
-	if err != nil {
-		return nil, err
+// checkLocal looks at a directory of this machine. One with a daemon that the server knows has passed checkEnd.
+func (a *folderAdd) checkLocal(ctx context.Context, d archive.Directory, member *daemonhost.Member) error {
+	daemons, err := a.daemons(ctx)
+	isKnown := slices.ContainsFunc(daemons, func(known knownDaemon) bool { return known.Name == d.DaemonName() })
+	switch end := (backupEnd{dir: d, takeOver: a.takeOver || isKnown}); {
+	case err != nil || !a.has(d):
+		return err
+	case member != nil:
+		return end.check(member.Config)
+	default:
+		return end.check(nil)
 	}
-	return daemonconfig.Load(file)
 }
 
 func sameDevice(a, b string) bool {
@@ -221,125 +262,32 @@ func sameDevice(a, b string) bool {
 	return errA == nil && errB == nil && x.Sys().(*syscall.Stat_t).Dev == y.Sys().(*syscall.Stat_t).Dev
 }
 
-// connect starts a daemon of this machine, or says how to start another machine's.
-func (a *folderAdd) connect(ctx context.Context, d shape.AwaitedDaemon, local bool) error {
-	switch {
-	case d.ID == nil && local:
-		return a.joinHere(ctx, d)
-	case d.ID == nil, d.WrongToken && !local:
-		return a.inviteThere(ctx, d)
-	}
-	if c, err := a.localDaemon(d.Name); local && err == nil && c.ClientID == *d.ID {
-		return a.launch(ctx, &join{Options: a.Options, file: c.File()}, c)
-	}
-	a.Out.Say("Waiting for %s, whose daemon is offline. To start it, run on %s:", d.Directory, d.Directory.Machine)
-	a.Out.Say("signalbox daemon run --config %s", configOf("~", d.Name))
-	a.Out.Say("If that machine was replaced or reinstalled, repeat this command with --take-over instead.")
-	return nil
-}
-
-func (a *folderAdd) invite(ctx context.Context, name, address string) (inv shape.DaemonInvitation, err error) {
-	err = a.client.Post(ctx, "/daemon-invitations", shape.NewDaemonInvitation{Name: name, Address: address}, &inv)
-	return inv, err
-}
-
-func (a *folderAdd) inviteThere(ctx context.Context, d shape.AwaitedDaemon) error {
-	name, flags := d.Name, ""
-	if d.ID != nil { // the server makes no link for a name that it knows, but lets that daemon use one without a name
-		name, flags = "", " --name "+cli.ShellQuote(d.Name)
-	}
-	inv, err := a.invite(ctx, name, a.address)
-	if err != nil {
-		return err
-	}
-	command := "signalbox daemon join " + cli.ShellQuote(cli.OneLine(inv.Link)) + " " + d.JoinFlag() + " " + cli.ShellQuote(d.Directory.Path) + flags
-	if a.takeOver {
-		command += " --take-over"
-	}
-	a.Out.Say("Run this on %s within 15 minutes, as a user who may read and write %s. Keep the link secret.", d.Directory.Machine, d.Directory.Path)
-	a.Out.Say("%s", command)
-	warnOfLocalLink(a.Options, inv)
-	a.Out.Say("Waiting for %s…", d.Directory.Machine)
-	return nil
-}
-
-// addressFromHere is "" on the server's machine, where --address is meant for others.
-func (a *folderAdd) addressFromHere() string {
-	if a.NamesRemoteServer() {
-		return a.address
-	}
-	return ""
-}
-
-func (a *folderAdd) joinHere(ctx context.Context, d shape.AwaitedDaemon) error {
-	file, err := localConfig(a.Options, d.Name)
-	if err != nil {
-		return err
-	}
-	inv, err := a.invite(ctx, d.Name, a.addressFromHere())
-	if err != nil {
-		return err
-	}
-	defer func(flag string) { a.CAFile = flag }(a.CAFile) // joining points it at the daemon's own copy
-	j := &join{Options: a.Options, quiet: true, in: daemonInit{role: daemonconfig.Default().Role, listen: daemonconfig.Default().Listen}}
-	j.end = backupEnd{folder: d.Directory.Path, takeOver: a.takeOver}
-	j.atServer = !a.NamesRemoteServer()
-	if d.Destination {
-		j.end.folder, j.end.destination = "", d.Directory.Path
-	}
-	if j.link, err = archivejoin.Parse(inv.Link); err != nil {
-		return err
-	}
-	if err := j.prepare(file); err != nil {
-		return err
-	}
-	c, err := j.run(ctx)
-	if err != nil {
-		return err
-	}
-	return a.launch(ctx, j, c)
-}
-
-func (a *folderAdd) launch(ctx context.Context, j *join, c *daemonconfig.Config) error {
-	if running(ctx, c) {
-		if !connected(ctx, c) {
-			a.Out.Say("Waiting for daemon %s, which runs but is not connected to %s. To see why: %s daemon check --config %s",
-				c.Name, c.Control, cli.ProgramName(), cli.ShellQuote(c.File()))
-		}
-		return nil
-	}
-	if hasSystemd(ctx) {
-		unit, err := j.installService(ctx, c)
-		if err == nil {
-			a.Out.Say("started the service %s", unit)
-		}
-		return err
-	}
-	if !a.warnedOfRestart {
-		a.warnedOfRestart = true
-		a.Out.Say("warning: systemd is not available to this user, so the backup stops when this machine restarts; repeat this command then")
-	}
-	return j.runInBackground(ctx, c)
-}
-
 // finish repeats the request until the setup is done.
-func (a *folderAdd) finish(ctx context.Context, setup shape.FolderSetup) (_ shape.FolderSetup, err error) {
-	patient, cancel := context.WithTimeout(ctx, invite.Lifetime+time.Minute)
-	defer cancel()
-	for setup.Stage != shape.SetupDone {
+func (a *folderAdd) finish(ctx context.Context, setup shape.FolderSetup) (shape.FolderSetup, error) {
+	err := awaitSetup(ctx, func() (done bool, err error) {
 		if setup.Stage == shape.SetupDisks {
 			err = a.askAboutDisks()
-		} else if !loop.Sleep(patient, clock.System(), setupPoll) {
-			err = cli.Exitf(cli.ExitTimeout, "the backup is not set up yet; repeat the command to continue")
 		}
-		if err != nil {
-			return setup, err
+		if err == nil && setup.Stage != shape.SetupDone {
+			setup, err = a.request(ctx)
 		}
-		if setup, err = a.request(ctx); err != nil {
-			return setup, err
+		return setup.Stage == shape.SetupDone, err
+	})
+	return setup, err
+}
+
+// awaitSetup repeats a step for as long as a user may take to run a command on another machine.
+func awaitSetup(ctx context.Context, step func() (done bool, err error)) error {
+	patient, cancel := context.WithTimeout(ctx, invite.Lifetime+time.Minute)
+	defer cancel()
+	for {
+		if done, err := step(); done || err != nil {
+			return err
+		}
+		if !loop.Sleep(patient, clock.System(), setupPoll) {
+			return cli.Exitf(cli.ExitTimeout, "the backup is not set up yet; repeat the command to continue")
 		}
 	}
-	return setup, nil
 }
 
 func (a *folderAdd) askAboutDisks() error {

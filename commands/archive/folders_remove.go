@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/archive"
-	"signalbox/appliance/daemonconfig"
 	"signalbox/appliance/kit/fault"
 	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
@@ -26,7 +25,7 @@ func newFoldersRemoveCommand(opts *cli.Options) *cobra.Command {
 		Short: "Stop backing up a directory; its copy and versions stay",
 		Long: `Stop backing up a directory. Its copy and old versions stay at the destination until you delete them there.
 
-If nothing else uses the directory's daemon, that is stopped and forgotten too, which takes about a minute.`,
+If nothing else uses the directory, its machine stops serving it.`,
 		Example: `  signalbox folders remove ~/Documents
   signalbox folders remove laptop:/home/ana/Pictures --to /volume1/backup --yes`,
 		Args: cobra.ExactArgs(1),
@@ -49,7 +48,7 @@ If nothing else uses the directory's daemon, that is stopped and forgotten too, 
 		},
 	}
 	cmd.Flags().StringVar(&to, "to", "", "the destination, if the directory has several")
-	here.addFlag(cmd)
+	here.addFlag(cmd, opts)
 	confirm.Add(cmd)
 	return cmd
 }
@@ -112,8 +111,8 @@ func removeFolder(ctx context.Context, o *cli.Options, c *cli.Client, f shape.Fo
 
 // finishRemoval retires the daemon that an interrupted removal has left on this machine. Without one it returns notFound.
 func finishRemoval(ctx context.Context, o *cli.Options, c *cli.Client, confirm *cli.Confirmation, dir shape.Directory, notFound error) error {
-	local, err := daemonconfig.Load(configOf(o.Stdio.Getenv("HOME"), archive.Directory(dir).DaemonName()))
-	if err != nil || local.Destination != "" {
+	local := machineOf(o).Member(archive.Directory(dir))
+	if local == nil || local.Destination != "" {
 		return notFound
 	}
 	if unused, err := isKnownAndUnused(ctx, c, local.ClientID); err != nil || !unused {
@@ -179,10 +178,10 @@ func removeRoutesOf(ctx context.Context, c *cli.Client, daemon, busy string) err
 
 // retireDaemon has the server forget a daemon, which it would otherwise report as offline. One of this machine is stopped first.
 func retireDaemon(ctx context.Context, o *cli.Options, c *cli.Client, id string, dir shape.Directory) error {
-	name := archive.Directory(dir).DaemonName()
-	if local, err := daemonconfig.Load(configOf(o.Stdio.Getenv("HOME"), name)); err != nil || local.ClientID != id {
-		o.Out.Say("its daemon is no longer needed; stop the service signalbox-daemon-%s on %s", name, dir.Machine)
-	} else if err := stopDaemon(ctx, local, true); err != nil {
+	m := machineOf(o)
+	if local := m.Member(archive.Directory(dir)); local == nil || local.ClientID != id {
+		o.Out.Say("%s need no longer serve it; run there: signalbox daemon leave %s", dir.Machine, cli.ShellQuote(dir.Path))
+	} else if err := m.retire(ctx, local.Config); err != nil {
 		return err
 	}
 	if err := c.Do(ctx, http.MethodDelete, cli.APIPath("daemons", id), nil, nil, nil); !fault.Is(err, fault.NotFound) {

@@ -48,7 +48,7 @@ The exit code is 0 only if every one of these backups is then safe, as of this r
 			return nil
 		},
 	}
-	machine.addFlag(cmd)
+	machine.addFlag(cmd, opts)
 	return cmd
 }
 

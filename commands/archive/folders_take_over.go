@@ -23,8 +23,7 @@ func (d knownDaemon) isOnline() bool { return d.State != "offline" }
 
 // isOurs reports a daemon whose files this user has.
 func (a *folderAdd) isOurs(known knownDaemon) bool {
-	c, err := a.localDaemon(known.Name)
-	return err == nil && c.ClientID == known.ID
+	return a.machine.FindMember(func(member daemonhost.Member) bool { return member.ClientID == known.ID }) != nil
 }
 
 // checkKnown tells this machine's daemon from that of a machine with the same name.
@@ -40,7 +39,7 @@ func (a *folderAdd) checkKnown(known knownDaemon, d archive.Directory) error {
 			Hint: "give this machine another name with --machine; or stop that one, and a minute later repeat the command with --take-over"}
 	case !a.takeOver:
 		return &cli.ExitError{Code: cli.ExitConflict, Msg: "the server knows " + d.String() + " from another machine or installation",
-			Hint: "if this one replaces it, repeat the command with --take-over; otherwise give this machine another name with --machine"}
+			Hint: "if this one replaces it, run `signalbox folders recover`, or repeat the command with --take-over; otherwise give this machine another name with --machine"}
 	}
 	return nil
 }
@@ -57,21 +56,33 @@ func (d earlierDaemon) busy() string {
 
 // replaceEarlier makes way for a new disk or new daemons. The policy and the copy stay. None of it can be undone, so all checks and
 // questions come first.
-func (a *folderAdd) replaceEarlier(ctx context.Context) error {
-	if err := a.checkOverlap(ctx); err != nil {
+func (a *folderAdd) replaceEarlier(ctx context.Context, rows []shape.Folder) error {
+	var others []backups.Directories
+	for _, f := range rows {
+		others = append(others, backups.Directories{From: archive.Directory(f.From), To: archive.Directory(f.To)})
+	}
+	if err := (&backups.Directories{From: a.from, To: a.to}).CheckBeside(others); err != nil { // the server would refuse it only afterwards
 		return err
 	}
 	if err := a.checkAddressFromHere(ctx); err != nil {
 		return err
 	}
-	earlier, err := a.earlierDaemons(ctx)
+	if err := a.forgetEarlier(ctx, a.from, a.to); err != nil {
+		return err
+	}
+	if member := a.machine.Member(a.from); a.has(a.from) && member != nil && !member.HasDirectory() { // it is on a new disk
+		return a.joinHere(ctx, shape.AwaitedDaemon{Directory: shape.Directory(a.from)})
+	}
+	return nil
+}
+
+// forgetEarlier frees the names of the directories' daemons.
+func (a *folderAdd) forgetEarlier(ctx context.Context, directories ...archive.Directory) error {
+	earlier, err := a.earlierDaemons(ctx, directories)
 	if err != nil {
 		return err
 	}
 	if err := a.confirmForgetting(ctx, earlier); err != nil {
-		return err
-	}
-	if err := a.acceptNewDisk(ctx); err != nil {
 		return err
 	}
 	for _, d := range earlier {
@@ -85,26 +96,13 @@ func (a *folderAdd) replaceEarlier(ctx context.Context) error {
 	return nil
 }
 
-// checkOverlap refuses what the server would refuse only after the take-over.
-func (a *folderAdd) checkOverlap(ctx context.Context) error {
-	rows, err := listFolders(ctx, a.client, false)
+// earlierDaemons are those of the directories that are not connected, and that this command cannot start.
+func (a *folderAdd) earlierDaemons(ctx context.Context, directories []archive.Directory) (earlier []earlierDaemon, err error) {
+	daemons, err := a.daemons(ctx)
 	if err != nil {
-		return err
-	}
-	var others []backups.Directories
-	for _, f := range cli.Values(rows) {
-		others = append(others, backups.Directories{From: archive.Directory(f.From), To: archive.Directory(f.To)})
-	}
-	return (&backups.Directories{From: a.from, To: a.to}).CheckBeside(others)
-}
-
-// earlierDaemons are those of the two directories that are not connected, and that this command cannot start.
-func (a *folderAdd) earlierDaemons(ctx context.Context) (earlier []earlierDaemon, err error) {
-	var daemons []knownDaemon
-	if err := a.client.Get(ctx, "/daemons", nil, &daemons); err != nil {
 		return nil, err
 	}
-	for _, dir := range []archive.Directory{a.from, a.to} {
+	for _, dir := range directories {
 		for _, known := range daemons {
 			if known.Name == dir.DaemonName() && !known.Attached && !(a.has(dir) && a.isOurs(known)) {
 				earlier = append(earlier, earlierDaemon{known.ID, dir})
@@ -119,11 +117,13 @@ func (a *folderAdd) confirmForgetting(ctx context.Context, earlier []earlierDaem
 	if err := a.checkForgettable(ctx, earlier); err != nil {
 		return err
 	}
+	asked := map[string]bool{}
 	for _, d := range earlier {
-		if a.has(d.dir) {
+		if a.has(d.dir) || asked[d.dir.Machine] {
 			continue
 		}
-		question := "The daemon of " + d.dir.String() + " is offline. Was that machine replaced or reinstalled, so that the server can forget it?"
+		asked[d.dir.Machine] = true
+		question := d.dir.Machine + " is offline. Was that machine replaced or reinstalled, so that the server can forget it?"
 		if err := a.confirm.Ask(a.Options, question); err != nil {
 			return err
 		}
@@ -151,39 +151,4 @@ func (a *folderAdd) checkForgettable(ctx context.Context, earlier []earlierDaemo
 		}
 	}
 	return nil
-}
-
-// acceptNewDisk gives the directory on a new disk to the daemon that this machine still has for it. The destination is left alone,
-// because an empty one may be the mount point of a disk that is only unplugged.
-func (a *folderAdd) acceptNewDisk(ctx context.Context) error {
-	c, err := a.localDaemon(a.from.DaemonName())
-	if !a.has(a.from) || err != nil || daemonhost.OwnerOf(a.from.Path) == c.ClientID {
-		return nil
-	}
-	if err := (&backupEnd{folder: a.from.Path, takeOver: true}).checkOwner(c); err != nil {
-		return err
-	}
-	wasConnected := connected(ctx, c)
-	if err := stopDaemon(ctx, c, false); err != nil {
-		return err
-	}
-	if _, err := daemonhost.TakeOver(c, a.from.RootID()); err != nil || !wasConnected { // the setup then starts it, or joins it again
-		return err
-	}
-	return a.launch(ctx, &join{Options: a.Options, file: c.File()}, c)
-}
-
-// noteEarlierPath names the backups of a directory's earlier path, which stay at risk until they are removed. That is left to the
-// user, because the directory may be a copy of one whose disk is only unplugged.
-func (a *folderAdd) noteEarlierPath(ctx context.Context, earlierRoot string) {
-	if earlierRoot == "" || earlierRoot == a.from.RootID() {
-		return
-	}
-	rows, _ := listFolders(ctx, a.client, false) // folders list gives the same advice
-	for _, f := range cli.Values(rows) {
-		if from := archive.Directory(f.From); from.RootID() == earlierRoot && a.has(from) && !isDirectory(from.Path) {
-			a.Out.Say("If %s was renamed or moved, end its backup; the copy and its versions stay: signalbox folders remove %s --to %s",
-				from, cli.ShellQuote(from.String()), cli.ShellQuote(f.To.String()))
-		}
-	}
 }

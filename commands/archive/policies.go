@@ -34,7 +34,7 @@ func NewPoliciesCommand(opts *cli.Options) *cobra.Command {
 
 A new policy is disabled, and its dry run shows what it would do and why. Once enabled, it queues jobs automatically.
 Its items are a batch with the policy's id, so batches pause, order and items work on them.
-For a backup made with folders add, NAME can also be its directory, such as ~/Documents.`,
+For a backup made with folders add, NAME can also be its directory, such as ~/Documents, which means all its destinations.`,
 		Example: `  signalbox policies create finished --from seedbox --path media/finished --copies 2 --on attic --evict-after 30d --evict-ratio 2
   signalbox policies enable finished
   signalbox policies show finished --verdict blocked`,
@@ -63,47 +63,51 @@ func policyCommand(o *cli.Options, verb, short, flags string, run func(ctx conte
 			if err := c.Err(); err != nil {
 				return err
 			}
-			name := args[0]
-			if verb != "create" && (strings.Contains(name, "/") || name == ".") {
+			names := args
+			if verb != "create" && (strings.Contains(args[0], "/") || args[0] == ".") {
 				var err error
-				if name, err = policyOfFolder(cmd.Context(), c, name, verb); err != nil {
+				if names, err = policiesOfFolder(cmd.Context(), o, args[0], verb); err != nil {
 					return err
 				}
 			}
-			return run(cmd.Context(), c, name)
+			for _, name := range names {
+				if err := run(cmd.Context(), c, name); err != nil {
+					return err
+				}
+			}
+			return nil
 		}}
 }
 
-// policyOfFolder names the policy that backs up [MACHINE:]DIRECTORY.
-func policyOfFolder(ctx context.Context, c *cli.Client, typed, verb string) (string, error) {
-	d, err := new(thisMachine).directory("NAME", typed)
+// policiesOfFolder names the policies that back up [MACHINE:]DIRECTORY, one for each destination.
+func policiesOfFolder(ctx context.Context, o *cli.Options, typed, verb string) (names []string, err error) {
+	d, err := (&thisMachine{o: o}).directory("NAME", typed)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
+	c := o.Client()
 	rows, err := listFolders(ctx, c, false)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	var names, candidates []string
 	for _, f := range cli.Values(rows) {
 		if f.From == shape.Directory(d) {
-			names, candidates = append(names, f.Policy), append(candidates, cli.OneLine(f.Policy+" (to "+f.To.String()+")"))
+			names = append(names, f.Policy)
 		}
 	}
-	switch len(names) {
-	case 0:
-		return "", cli.NotFound("there is no policy %q, and no backup of %s", typed, d)
-	case 1:
-		return names[0], nil
+	switch {
+	case len(names) == 0:
+		return nil, cli.NotFound("there is no policy %q, and no backup of %s", typed, d)
+	case verb == "restore": // it takes the best copy at any destination
+		return names[:1], nil
+	case verb == "approve": // an approval at any destination that holds the change reaches the others
+		i := max(0, slices.IndexFunc(names, func(name string) bool {
+			_, err := heldContent(ctx, c, name, nil)
+			return err == nil
+		}))
+		return names[i : i+1], nil
 	}
-	if verb != "approve" {
-		return "", cli.Ambiguous("policy", typed, candidates)
-	}
-	// An approval at any destination that holds the change reaches the others.
-	return names[max(0, slices.IndexFunc(names, func(name string) bool {
-		_, err := heldContent(ctx, c, name, nil)
-		return err == nil
-	}))], nil
+	return names, nil
 }
 
 // policyVerb is a command that sends its verb, after the question if there is one.

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -155,19 +156,25 @@ func awaitRestore(ctx context.Context, o *cli.Options, c *cli.Client, r *cli.Rec
 	return nil
 }
 
-func endRestore(o *cli.Options, r cli.Record[shape.Restore]) error {
-	id, problems := cli.ShortID(r.V.ID), r.V.Sum().Problems
-	if r.V.State == "refused" || r.V.State == "failed" {
-		if err := o.Print(cli.Doc("restore", r), nil); err != nil {
-			return err
-		}
-		if r.V.Error != nil {
-			problems = append(problems, *r.V.Error)
-		}
-		what := map[string]string{"refused": "the restore cannot be done", "failed": "restore " + id + " is not complete"}[r.V.State]
-		return cli.Exitf(cli.ExitFailed, "%s: %s", what, cli.OneLine(strings.Join(problems, "; ")))
+// restoreFailure is nil unless it was refused or has failed.
+func restoreFailure(r *shape.Restore) error {
+	what, failed := map[string]string{"refused": "the restore cannot be done", "failed": "restore " + cli.ShortID(r.ID) + " is not complete"}[r.State]
+	if !failed {
+		return nil
 	}
-	o.Warn(problems)
+	problems := r.Sum().Problems
+	if r.Error != nil {
+		problems = append(problems, *r.Error)
+	}
+	return cli.Exitf(cli.ExitFailed, "%s: %s", what, cli.OneLine(strings.Join(problems, "; ")))
+}
+
+func endRestore(o *cli.Options, r cli.Record[shape.Restore]) error {
+	if failure := restoreFailure(&r.V); failure != nil {
+		return cmp.Or(o.Print(cli.Doc("restore", r), nil), failure)
+	}
+	id := cli.ShortID(r.V.ID)
+	o.Warn(r.V.Sum().Problems)
 	return o.Print(cli.Doc("restore", r), func() error {
 		o.Out.Text("restore %s %s", r.V.ID, r.V.State)
 		switch r.V.State {
@@ -240,7 +247,7 @@ func (run *restoreRun) explainUnchanged(ctx context.Context, o *cli.Options, c *
 	case err != nil || page.NextCursor != nil:
 		o.Out.Say("`signalbox versions list %s` lists the older versions; restore one with --as-of", path)
 	case until.IsZero():
-		o.Out.Say("there is no older version under this path; if the backed-up directory was renamed or moved, " +
+		o.Out.Say("there is no older version under this path; if the file was renamed or moved, " +
 			"run `signalbox versions list PATH` with the old path")
 	default:
 		o.Out.Say("for the previous version, run: signalbox versions restore %s --as-of %s%s", path, until.Local().Format(time.RFC3339Nano), run.flags)

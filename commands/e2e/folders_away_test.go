@@ -32,6 +32,8 @@ func TestADiskOutlivesItsServerAndIsReplaced(t *testing.T) {
 	}
 	add := "folders add " + desk + "/docs --machine desk --separate-disks --to " + usb
 	run(add, "is being backed up")
+	testkit.NoError(t, os.Mkdir(desk+"/music", 0o755))
+	run(strings.Replace(add, "/docs", "/music", 1), "is being backed up") // its daemon comes to the new server too
 
 	server.stop()
 	listen := server.listen
@@ -87,7 +89,7 @@ func TestASetupWaitsForADaemonThatIsStarting(t *testing.T) {
 	testkit.NoError(t, again.Start())
 	t.Cleanup(func() { _ = again.Process.Kill() })
 	testkit.Eventually(t, "a start that meets the lock", func() bool {
-		log, _ := os.ReadFile(home + "/daemon.log")
+		log, _ := os.ReadFile(desk + "/signalbox-daemon/folders.log")
 		return strings.Contains(string(log), "is in use by")
 	})
 	testkit.NoError(t, unix.Flock(int(lock.Fd()), unix.LOCK_UN))

@@ -101,20 +101,14 @@ func TestARenamedDirectoryIsBackedUpAgain(t *testing.T) {
 
 	add := "signalbox folders add Pictures --separate-disks --to " + r.usb
 	r.says(add, "renamed", "--take-over")
-	said := r.says(add+" --take-over", "is being backed up", "signalbox folders remove")
+	r.says(add+" --take-over", "is being backed up")
 	r.awaits("signalbox folders list --rescan", "copied and verified")
-	r.says(printed(said, "signalbox folders remove")+" --yes", "is no longer backed up")
 	r.says("signalbox policies show ~/Pictures --json", "67108864")
-	r.says("signalbox versions restore ~/Pictures/2024/a.jpg --yes", "with the old path")
-	if status := r.says("signalbox status"); strings.Contains(strings.ToLower(status), "photos") {
-		t.Error(status)
-	}
+	r.awaits("signalbox status", "All clear")
 
 	var list struct{ Versions shape.VersionPage }
-	testkit.NoError(t, json.Unmarshal([]byte(r.says("signalbox versions list ~/Photos/2024/a.jpg --json", "until")), &list))
-	restore := "signalbox versions restore ~/Photos/2024/a.jpg --yes --watch --as-of " + list.Versions.Items[0].Until.Std().Format(time.RFC3339Nano)
-	r.says(restore, "--to")
-	r.says(restore + " --to " + archive.Directory{Machine: archive.ThisMachine(), Path: r.home + "/Pictures"}.DaemonName())
+	testkit.NoError(t, json.Unmarshal([]byte(r.says("signalbox versions list ~/Pictures/2024/a.jpg --json", "until")), &list))
+	r.says("signalbox versions restore ~/Pictures/2024/a.jpg --yes --watch --as-of " + list.Versions.Items[0].Until.Std().Format(time.RFC3339Nano))
 	r.has("Pictures/2024/a.jpg", "Photos/2024/a.jpg")
 
 	copied := r.usb + "/" + archive.ThisMachine() + "/Photos"
@@ -129,8 +123,7 @@ func TestADirectoryIsRenamedAfterItsRemovalAndBack(t *testing.T) {
 	r.says("signalbox folders add Pictures"+to, "is being backed up")
 	r.awaits("signalbox folders list --rescan", "copied and verified")
 
-	said := r.says("mv Pictures Photos; signalbox folders add Photos"+to, "is being backed up")
-	r.says(printed(said, "signalbox folders remove")+" --yes", "is no longer backed up")
+	r.says("mv Pictures Photos; signalbox folders add Photos"+to, "is being backed up")
 	r.awaits("signalbox folders list --rescan", "copied and verified")
 }
 
@@ -138,15 +131,14 @@ func TestADeletedDirectoryIsRestored(t *testing.T) {
 	needs.WholeSuite(t)
 	r := newPhotosRig(t)
 	r.says("rm -r Photos")
-	r.says("signalbox versions restore ~/Photos/2024/a.jpg --yes", "is missing", "not mounted", "mkdir -p")
-	said := r.says("signalbox versions restore ~/Photos --yes", "is missing", "not mounted", "mkdir -p")
-	remedy := printed(said, "mkdir -p")
+	r.says("signalbox versions restore ~/Photos/2024/a.jpg --yes", "is missing", "not mounted", "folders recover")
+	said := r.says("signalbox versions restore ~/Photos --yes", "is missing", "not mounted", "folders recover")
+	remedy := printed(said, "signalbox folders recover")
 	r.awaits("signalbox folders list --rescan", remedy)
-	r.awaits("signalbox status --json", "mkdir -p")
+	r.awaits("signalbox status --json", "folders recover")
 
 	r.says("mkdir Photos; signalbox versions restore ~/Photos --yes", remedy)
-	r.says(remedy, "now belongs to this daemon")
-	r.says("signalbox versions restore ~/Photos --yes --watch")
+	r.says(remedy+" --yes", "1 directory is back")
 	r.has("Photos/2024/a.jpg", "Photos/2024/a.jpg")
 	r.has("Photos/loose.jpg", "Photos/loose.jpg")
 	r.awaits("signalbox folders list --rescan", "copied and verified")
@@ -156,6 +148,15 @@ func TestADeletedDirectoryIsRestored(t *testing.T) {
 	r.says("mkdir Photos; signalbox folders add Photos --take-over --separate-disks --to "+r.usb, "is being backed up")
 	r.says("signalbox versions restore ~/Photos --yes --watch")
 	r.has("Photos/2025/c.jpg", "Photos/2025/c.jpg")
+
+	// A directory that has its files is not said to be gone.
+	r.says("rm -r Photos/.archive-control")
+	list := r.awaits("signalbox folders list --rescan", "has lost its .archive-control")
+	if strings.Contains(list, "--empty") || strings.Contains(list, "recover") {
+		t.Error(list)
+	}
+	r.says(printed(list, "signalbox daemon accept"), "now belongs to this daemon")
+	r.areSafe(1)
 }
 
 func TestTheListSaysHowToStartDaemonsAfterAReboot(t *testing.T) {

@@ -106,7 +106,7 @@ func TestThePrintedCommandTakesDaemonsBackFromAnotherServer(t *testing.T) {
 			s.mistake.start()
 			s.awaits(home, "signalbox status"+wrong, "another directory")
 			s.run(home, add(thesis)+mistaken+wrong, "had the token of another server")
-			s.run(home, add(music)+mistaken+wrong, "had the token of another server")
+			s.run(home, add(music)+mistaken+wrong, "")
 			if mistaken != "" {
 				writeRestingFile(t, thesis+"/old/meanwhile")
 				machines{t, s.mistake}.awaitsCopies(home, disk+"/desk", thesis, music)

@@ -58,6 +58,7 @@ func (m machines) add() (home string) {
 }
 
 func (m machines) stopDaemons(home string) {
+	testkit.NoError(m.t, daemonhost.Machine{Dir: home + "/signalbox-daemon"}.Stop(context.Background()))
 	states, _ := filepath.Glob(home + "/signalbox-daemon/*/daemon-state")
 	for _, state := range states {
 		testkit.NoError(m.t, daemonhost.Stop(context.Background(), state))
@@ -88,7 +89,7 @@ func (m machines) follow(add *exec.Cmd, there func(join string)) string {
 	m.t.Cleanup(func() { _ = add.Process.Kill() })
 	var said strings.Builder
 	for lines := bufio.NewScanner(io.TeeReader(pipe, &said)); lines.Scan(); {
-		if join := lines.Text(); strings.HasPrefix(join, "signalbox daemon join") {
+		if join := lines.Text(); strings.HasPrefix(join, "signalbox daemon join") || strings.HasPrefix(join, "mkdir -p") {
 			there(join)
 		}
 	}
@@ -187,7 +188,7 @@ func TestANASIsAddedToAPlainServer(t *testing.T) {
 	// A daemon from before can join again, although the link is now for https.
 	name := archive.Directory{Machine: "desk", Path: docs}.DaemonName()
 	join := regexp.MustCompile("signalbox daemon join .*").FindString(m.run(desk, "signalbox daemons invite"+local, "https://"))
-	m.run(desk, join+" --name "+name+" --folder "+docs, "is already running")
+	m.run(desk, join+" --name "+name+" --folder "+docs, "is connected")
 }
 
 // TestFoldersThatANewMachineHasMadeAreRestoredToo has only the disk left, and a mail client that starts before the restore.

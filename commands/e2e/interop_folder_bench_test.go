@@ -5,7 +5,6 @@ package e2e
 import (
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -18,7 +17,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"signalbox/appliance/appliancetest/testkit"
-	"signalbox/appliance/daemonhost"
 )
 
 // BenchmarkBackupBesidePeers is the CPU time of a first backup, of one after an edit, of a listing and of a restore. Signalbox's is that
@@ -175,19 +173,10 @@ func (f *backupBench) programs() []program {
 		func(string) { f.signalbox("versions", "restore", src, "--beside", "--yes", "--watch") }})
 }
 
-// pids asks each daemon's socket who listens.
 func (f *backupBench) pids() map[string]int {
 	all := map[string]int{"server": f.server.cmd.Process.Pid}
-	sockets, _ := filepath.Glob(f.home + "/signalbox-daemon/*/daemon-state/" + daemonhost.SocketFile)
-	for _, socket := range sockets {
-		conn := testkit.Must(net.Dial("unix", socket))
-		file := testkit.Must(conn.(*net.UnixConn).File())
-		who := "destination"
-		if strings.Contains(socket, filepath.Base(f.src)) {
-			who = "source"
-		}
-		all[who] = int(testkit.Must(unix.GetsockoptUcred(int(file.Fd()), unix.SOL_SOCKET, unix.SO_PEERCRED)).Pid)
-		testkit.NoError(f.b, file.Close(), conn.Close())
+	for _, pid := range daemonProcesses(f.home) {
+		all["daemons"] = pid
 	}
 	return all
 }

@@ -32,6 +32,8 @@ func folderRoutes() []route {
 	return archiveSection("Folders").of(
 		route{at: "GET /archive/folders", id: "listFolders", op: noInput[[]shape.Folder]((*API).listFolders),
 			about: "List the directories that are backed up, with their states, based on the daemons' last reports."},
+		route{at: "GET /archive/folders/copies", id: "listFolderCopies", op: withQuery[shape.FolderCopiesQuery, []shape.Directory]((*API).listFolderCopies),
+			about: "Ask a destination which directories it has backups of, also those that the server does not know."},
 		route{at: "POST /archive/folders/check", id: "checkFolders", op: withBody[shape.FolderCheck, []shape.Folder]((*API).checkFolders),
 			bodyOptional: true, about: "Back the directories up now, wait up to 20 seconds for that, and list them."},
 		route{at: "POST /archive/folders", id: "addFolder", op: withBody[deferred[shape.NewFolder], shape.FolderSetup]((*API).addFolder),
@@ -57,6 +59,11 @@ func (a *API) listFolders(c *call) ([]shape.Folder, error) {
 	list = slices.DeleteFunc(list, func(s backups.Status) bool { return s.Policy.Directories == nil })
 	slices.SortFunc(list, func(a, b backups.Status) int { return cmp.Compare(a.Policy.No, b.Policy.No) })
 	return each(list, showFolder), err
+}
+
+func (a *API) listFolderCopies(c *call, q shape.FolderCopiesQuery) ([]shape.Directory, error) {
+	list, err := a.Archive.Backups.CopiesAt(c.Context(), q.Daemon.ID())
+	return each(list, func(c *backups.Copy) shape.Directory { return shape.Directory(c.Of) }), err
 }
 
 func (a *API) checkFolders(c *call, in shape.FolderCheck) ([]shape.Folder, error) {
@@ -132,7 +139,14 @@ func (a *API) setUpFolder(c *call, b backups.Directories, changed *policy.Policy
 		return out, nil
 	}
 	out.Stage = shape.SetupPreparing
-	ready, err := a.prepareRoots(c.Context(), b, source, target)
+	root, err := a.Archive.Backups.RootAt(c.Context(), b, source.ID, target.ID)
+	if errors.Is(err, backups.ErrNotConnected) { // it connects anew when its disk is back, or has a new root
+		return out, nil
+	} else if err != nil {
+		return out, fault.Wrap(fault.Conflict, err, "%s cannot take the backup: %s", b.To, fault.Message(err))
+	}
+	on := policy.Place{Daemon: target.ID, Root: root}
+	ready, err := a.prepareRoots(c.Context(), b, source, target, root)
 	if errors.Is(err, errDestinationRefuses) && changed != nil && changed.Rule.Source == source.ID && changed.Rule.On[0].Daemon == target.ID {
 		out.Stage = shape.SetupDone
 		return out, nil
@@ -140,7 +154,7 @@ func (a *API) setUpFolder(c *call, b backups.Directories, changed *policy.Policy
 	if err != nil || !ready {
 		return out, err
 	}
-	same, reported, err := a.Archive.Policies.BackupDisks(c.Context(), &b, source.ID, target.ID)
+	same, reported, err := a.Archive.Policies.BackupDisks(c.Context(), &b, source.ID, on)
 	switch {
 	case err != nil || !reported:
 		return out, err
@@ -155,7 +169,7 @@ func (a *API) setUpFolder(c *call, b backups.Directories, changed *policy.Policy
 		return out, err
 	}
 	ctx := a.auditedPolicy(c, "create", map[string]any{"from": b.From.String(), "to": b.To.String(), "separate_disks": b.SeparateDisks})
-	id, err := a.Archive.Policies.SaveBackup(ctx, b, source.ID, target.ID, c.who.ID)
+	id, err := a.Archive.Policies.SaveBackup(ctx, b, source.ID, on, c.who.ID)
 	out.Stage, out.ID = shape.SetupDone, new(id.String())
 	return out, err
 }
@@ -165,6 +179,7 @@ func daemonOf(daemons []registry.Daemon, dir archive.Directory, destination bool
 	awaited := shape.AwaitedDaemon{Name: dir.DaemonName(), Directory: shape.Directory(dir), Destination: destination}
 	for i := range daemons {
 		d := &daemons[i]
+		awaited.MachineJoined = awaited.MachineJoined || d.Attached && archive.MachineOf(d.Name) == dir.Machine
 		if d.Name == awaited.Name && d.Attached {
 			return d
 		}
@@ -178,7 +193,7 @@ func daemonOf(daemons []registry.Daemon, dir archive.Directory, destination bool
 }
 
 // prepareRoots has the destination create the backup's root, and reports whether both daemons list that root.
-func (a *API) prepareRoots(ctx context.Context, b backups.Directories, source, target *registry.Daemon) (ready bool, err error) {
+func (a *API) prepareRoots(ctx context.Context, b backups.Directories, source, target *registry.Daemon, copyRoot string) (ready bool, err error) {
 	root := b.From.RootID()
 	if !slices.Contains(target.Capabilities, archive.CapDestination) {
 		return false, fault.New(fault.Conflict, "daemon %s has no destination in its configuration", target.Name)
@@ -192,7 +207,7 @@ func (a *API) prepareRoots(ctx context.Context, b backups.Directories, source, t
 	case entry.GetError() != nil:
 		return false, fault.New(fault.Conflict, "%s cannot be read: %s", b.From, entry.GetError().GetMessage())
 	}
-	entry, responded, err = a.askForRoot(ctx, target, root, b.RootRequest())
+	entry, responded, err = a.askForRoot(ctx, target, copyRoot, b.RootRequest(copyRoot))
 	if refusal, ok := errors.AsType[*inventory.QueryError](err); ok {
 		return false, fault.Wrap(fault.Conflict, errDestinationRefuses, "%s cannot take the backup: %s", b.To, refusal.Detail.GetMessage())
 	}

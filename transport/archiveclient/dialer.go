@@ -80,14 +80,15 @@ func New(o Options) (*Dialer, error) {
 		d.o.WriteTimeout = 30 * time.Second
 	}
 	if u.Scheme == "wss" {
-		if d.tls, err = tlsConfig(o); err != nil {
+		if d.tls, err = TLSConfig(o); err != nil {
 			return nil, err
 		}
 	}
 	return d, nil
 }
 
-func tlsConfig(o Options) (*tls.Config, error) {
+// TLSConfig says which server a daemon trusts.
+func TLSConfig(o Options) (*tls.Config, error) {
 	c := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: o.ServerName}
 	if o.CAFile != "" {
 		text, err := input.ReadPEM(o.CAFile)

@@ -1,7 +1,10 @@
 package archivejoin
 
 import (
+	"crypto/sha256"
+	"crypto/subtle"
 	"encoding/json"
+	"fmt"
 	"net/http"
 
 	"github.com/google/uuid"
@@ -21,7 +24,15 @@ type Request struct {
 	Code     string    `json:"code"`
 	ClientID uuid.UUID `json:"client_id"`
 	Name     string    `json:"name"`
+	// Voucher and Token stand in for the code on a machine that has joined.
+	Voucher invite.Voucher `json:"voucher,omitzero"`
+	Token   string         `json:"token,omitempty"`
+	// Others has the TokenDigest of each other daemon of the machine, by client ID. A code admits those that have another token.
+	Others map[uuid.UUID]string `json:"others,omitempty"`
 }
+
+// TokenDigest tells tokens apart, without showing one server that of another.
+func TokenDigest(token string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(token))) }
 
 // Response hands over the token of daemons.
 type Response struct {
@@ -69,6 +80,14 @@ func (h *Handler) redeem(r *http.Request) error {
 	if body, err := input.Read(r.Body, maxMessage); err != nil || json.Unmarshal([]byte(body), &in) != nil || in.ClientID == uuid.Nil {
 		return fault.New(fault.Invalid, "the body must be a JSON object with code, name and a UUID as client_id")
 	}
-	return h.Invitations.Redeem(r.Context(), secret.NewText(in.Code),
-		invite.Machine{ID: in.ClientID, Name: in.Name, SourceIP: peer.String(), UserAgent: r.UserAgent()})
+	m := invite.Machine{ID: in.ClientID, Name: in.Name, SourceIP: peer.String(), UserAgent: r.UserAgent()}
+	if subtle.ConstantTimeCompare([]byte(in.Token), []byte(h.Token.Reveal())) == 1 {
+		m.Voucher = in.Voucher
+	}
+	for id, digest := range in.Others {
+		if in.Voucher == (invite.Voucher{}) && digest != TokenDigest(h.Token.Reveal()) {
+			m.Others = append(m.Others, id)
+		}
+	}
+	return h.Invitations.Redeem(r.Context(), secret.NewText(in.Code), m)
 }

@@ -46,6 +46,12 @@ func (s *Server) WithoutLocalTLS() *Server {
 // ControlURL is the address of the daemons' WebSocket below a base URL.
 func ControlURL(base string) string { return "ws" + strings.TrimPrefix(base, "http") + "/daemon/v2" }
 
+// ServerOf is the server of a daemon that has joined, with the trust that it has in it.
+func ServerOf(control string, trust *tls.Config) *Server {
+	base := "http" + strings.TrimSuffix(strings.TrimPrefix(control, "ws"), "/daemon/v2")
+	return &Server{URL: base, CertificateName: trust.ServerName, Client: newClient(trust)}
+}
+
 // Find returns the first address of the link that proves to have the pinned CA. It sends no secret. Without a pin it contacts
 // nobody, and the client trusts roots, or the system's if that is nil.
 func (l Link) Find(ctx context.Context, roots *x509.CertPool) (*Server, error) {

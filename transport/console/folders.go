@@ -125,6 +125,8 @@ func (v *visit) beginFolder() (*page, error) {
 	if err != nil {
 		return nil, err
 	}
+	var machines []string
+	invited, links := map[string][]shape.AwaitedDaemon{}, map[string]string{}
 	for _, d := range s.Waiting {
 		if d.ID != nil {
 			continue
@@ -134,7 +136,17 @@ func (v *visit) beginFolder() (*page, error) {
 			return nil, err
 		}
 		s.Reach = reach{URL: v.value("address"), Loopback: inv.LocalOnly && s.Request.From.Machine != s.Request.To.Machine}
-		s.Joins = append(s.Joins, folderJoin{d.Directory.Machine, cli("daemon", "join", inv.Link, d.JoinFlag(), d.Directory.Path)})
+		machine := d.Directory.Machine
+		if invited[machine] = append(invited[machine], d); links[machine] == "" {
+			machines, links[machine] = append(machines, machine), inv.Link
+		}
+	}
+	for _, machine := range machines {
+		var words []any
+		for _, word := range shape.JoinArguments(links[machine], invited[machine]...) {
+			words = append(words, word)
+		}
+		s.Joins = append(s.Joins, folderJoin{machine, cli(words...)})
 	}
 	return p, nil
 }

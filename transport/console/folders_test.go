@@ -2,6 +2,7 @@ package console_test
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 
 	"signalbox/appliance/appliancetest"
@@ -19,6 +20,9 @@ func TestABackupIsSetUpFromTwoPaths(t *testing.T) {
 	}
 	form("from.path", "~/docs").is(http.StatusUnprocessableEntity, "Must be an absolute path")
 	form("to.path", "/docs/backup").is(http.StatusUnprocessableEntity, "outside the directory")
+	if alone := form().shows("--machine desk --folder /docs --destination '/my backup'"); strings.Count(alone.text(), "code=") != 1 {
+		t.Errorf("one machine needs one link:\n%s", alone.text())
+	}
 	guide := form("to.machine", "nas").shows("On desk", "--folder /docs", "On nas", "--destination '/my backup'", "Waiting for nas:/my backup to connect")
 	if checked := admin.submit(admin.submit(guide)); checked.text() != guide.text() {
 		t.Errorf("Check now has changed the guide from\n%s\nto\n%s", guide.text(), checked.text())

@@ -126,6 +126,7 @@ var archiveRoutes = []route{
 	{request: "POST /archive/snapshots/verify", body: `{"path":"nothing"}`, fields: "daemon", refused: 404},
 	{request: "GET /archive/snapshots/verify?path=nothing", query: "path daemon", refused: 404},
 	{request: "POST /archive/folders", body: `{"from":{"machine":"desk","path":"/docs"},"to":{"machine":"nas","path":"/backup"}}`, fields: "separate_disks"},
+	{request: "GET /archive/folders/copies?daemon={policy}", query: "daemon", refused: 404},
 	{request: "POST /archive/folders/check", body: `{}`},
 	{request: "POST /archive/policies", body: `{"name":"{n}","rule":` + policyRule + `}`, fields: policyFields, reset: deleteCreated},
 	{request: "PUT /archive/policies/{policy}",

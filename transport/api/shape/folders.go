@@ -36,6 +36,11 @@ type FolderCheck struct {
 	IDs []UUID `json:"ids,omitempty" check:"max=100" doc:"Default: all"`
 }
 
+// FolderCopiesQuery names a destination.
+type FolderCopiesQuery struct {
+	Daemon UUID `json:"daemon" check:"required" doc:"The destination's daemon"`
+}
+
 // NewFolder asks for the backup of a directory.
 type NewFolder struct {
 	From           Directory `json:"from" limit:"required"`
@@ -61,17 +66,27 @@ type FolderSetup struct {
 
 // AwaitedDaemon is the daemon of a directory, while it is not connected.
 type AwaitedDaemon struct {
-	Name        string    `json:"name"`
-	Directory   Directory `json:"directory"`
-	Destination bool      `json:"destination"`
-	ID          *string   `json:"id" doc:"Null until it has joined"`
-	WrongToken  bool      `json:"wrong_token,omitempty" doc:"The server refuses its token, so it must join again"`
+	Name          string    `json:"name"`
+	Directory     Directory `json:"directory"`
+	Destination   bool      `json:"destination"`
+	ID            *string   `json:"id" doc:"Null until it has joined"`
+	WrongToken    bool      `json:"wrong_token,omitempty" doc:"The server refuses its token, so it must join again"`
+	MachineJoined bool      `json:"machine_joined,omitempty" doc:"Another daemon of its machine is connected, so it redeems its invitation without the link"`
 }
 
-// JoinFlag is the flag of signalbox daemon join that takes its directory.
-func (d AwaitedDaemon) JoinFlag() string {
-	if d.Destination {
-		return "--destination"
+// JoinArguments are those of the signalbox command that lets daemons of one machine join, with the link of the first.
+func JoinArguments(link string, daemons ...AwaitedDaemon) []string {
+	args := []string{"daemon", "join", link}
+	if first := daemons[0]; (first.MachineJoined || first.ID != nil) && !first.WrongToken {
+		args = args[:2]
 	}
-	return "--folder"
+	args = append(args, "--machine", daemons[0].Directory.Machine)
+	for _, d := range daemons {
+		flag := "--folder"
+		if d.Destination {
+			flag = "--destination"
+		}
+		args = append(args, flag, d.Directory.Path)
+	}
+	return args
 }

@@ -85,8 +85,11 @@ func detailOf(err error) *pb.ErrorDetail {
 	return nil
 }
 
+// ErrNotConnected is the cause of a call that has not reached its daemon.
+var ErrNotConnected = errors.New("not connected")
+
 func errNotConnected(m *batch.Machine) error {
-	return fault.New(fault.Unavailable, "daemon %s is not connected", m.Name)
+	return fault.Wrap(fault.Unavailable, ErrNotConnected, "daemon %s is not connected", m.Name)
 }
 
 // open makes a call and waits for its response. A scan or an offer goes on serving until end is called.

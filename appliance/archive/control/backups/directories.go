@@ -18,8 +18,12 @@ type Directories struct {
 }
 
 // RootRequest has the destination create the backup's root.
-func (d *Directories) RootRequest() *pb.RootRequest {
-	return &pb.RootRequest{RootId: d.From.RootID(), Machine: d.From.Machine, Directory: path.Base(d.From.Path)}
+func (d *Directories) RootRequest(id string) *pb.RootRequest {
+	return &pb.RootRequest{RootId: id, Machine: d.From.Machine, Directory: path.Base(d.From.Path)}
+}
+
+func (d *Directories) source() *pb.BackupSource {
+	return &pb.BackupSource{Daemon: d.From.DaemonName(), RootId: d.From.RootID(), Directory: d.From.Path}
 }
 
 // AddCommand sets the backup up, also on a destination that has lost it.

@@ -106,13 +106,16 @@ func (c *catalog) add(m *batch.Machine, list []*pb.StoredBackup, err error) {
 		isIt := func(b *Backup) bool { return b.TargetRoot == h.root && b.Name != nil && *b.Name == h.name }
 		if i := slices.IndexFunc(known, isIt); i >= 0 {
 			h.backup = known[i]
+			if d := h.backup.Policy.Directories; d != nil && h.source.GetRootId() != d.From.RootID() { // it has moved since the last run
+				h.source = d.source()
+			}
 		}
 		c.stored, known = append(c.stored, h), slices.DeleteFunc(known, isIt)
 	}
 	for _, b := range known {
 		source := &pb.BackupSource{Daemon: b.From.Name, RootId: b.SourceRoot}
 		if d := b.Policy.Directories; d != nil {
-			source.Daemon, source.Directory = d.From.DaemonName(), d.From.Path
+			source = d.source()
 		}
 		if err != nil && !b.Replicates {
 			c.absent = append(c.absent, held{place: place{daemon: m, root: b.TargetRoot}, source: source, backup: b})

@@ -192,8 +192,7 @@ func (s *Service) homeOf(c *catalog, h held, named uuid.UUID) (*batch.Machine, e
 	case home == nil && named != uuid.Nil:
 		return nil, fault.New(fault.NotFound, "there is no daemon %s", named).At("to")
 	case home == nil && isDirectory:
-		return nil, fault.New(fault.Conflict, "no daemon serves %s; create the directory and run `signalbox folders add %s --to DESTINATION --take-over`, "+
-			"or name another daemon to restore to", d, human.ShellWord(d.String())).At("to")
+		return nil, fault.New(fault.Conflict, "no daemon serves %s; run `%s`, or name another daemon to restore to", d, d.RecoverCommand()).At("to")
 	case home == nil:
 		return nil, fault.New(fault.Conflict, "the daemon that had %s is not known; name the one to restore to", h.fullPath("")).At("to")
 	case s.lineTo(home) == nil:

@@ -146,7 +146,7 @@ func (r *run) prepare(ctx context.Context) (source *pb.BackupSource, err error) 
 	stored, err := r.storedAt(ctx, r.To, r.TargetRoot, true)
 	if d := r.Policy.Directories; d != nil && detailOf(err).GetCode() == pb.ErrorCode_ERROR_CODE_PATH_UNMAPPED {
 		// A daemon writes only to a disk that was accepted on its machine. It connects anew with the root.
-		return nil, cmp.Or(r.askForStorage(ctx, r.To, d.RootRequest()), error(fault.New(fault.Unavailable, "the destination begins a new copy")))
+		return nil, cmp.Or(r.askForStorage(ctx, r.To, d.RootRequest(r.TargetRoot)), error(fault.New(fault.Unavailable, "the destination begins a new copy")))
 	}
 	if err == nil {
 		source, err = r.describeSource(ctx)

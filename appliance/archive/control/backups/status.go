@@ -110,6 +110,9 @@ func (s *Service) StatusesIn(tx store.Reader, activity Activity) ([]Status, erro
 			}
 		}
 		j.sharing, _, err = copies.SameDisk(tx, copies.DaemonRoot{Daemon: b.From.ID, Root: b.SourceRoot}, copies.DaemonRoot{Daemon: b.Target, Root: b.TargetRoot})
+		if err == nil {
+			err = j.readMark(tx)
+		}
 		list[i] = j.status()
 	}
 	return list, err
@@ -125,6 +128,8 @@ type judge struct {
 	sharing  copies.Sharing
 	restore  uuid.UUID // that writes into the source
 	findings []Finding
+	// isUnmarked: the source counts as away although it has files.
+	isUnmarked bool
 }
 
 func (j *judge) status() Status {

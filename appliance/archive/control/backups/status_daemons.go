@@ -1,13 +1,14 @@
 package backups
 
 import (
-	"path"
 	"slices"
 
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/refusal"
+	"signalbox/store"
 )
 
 // What a backup says while one of its daemons or disks is away.
@@ -28,6 +29,14 @@ func (b *Backup) targetMachine() string {
 
 func showCommand(m *batch.Machine) string { return "signalbox daemons show " + human.ShellWord(m.Name) }
 
+// whyAwayCommand is "" for a backup of `folders add`, whose advice has a step for each cause.
+func (b *Backup) whyAwayCommand() string {
+	if b.Policy.Directories != nil {
+		return ""
+	}
+	return showCommand(b.From)
+}
+
 // addCommand starts the daemons of `folders add` again; "" for another policy.
 func (b *Backup) addCommand() string {
 	if d := b.Policy.Directories; d != nil {
@@ -42,11 +51,8 @@ func (j *judge) stopped() {
 	case !j.Policy.Enabled:
 		j.add(AtRisk, "", j.policyCommand("enable"), "the backup is turned off")
 	case j.From.No == 0 && d != nil:
-		add := d.AddCommand()
-		if d.To.Machine == d.From.Machine { // the destination's daemon has gone with the machine too
-			add += " --take-over"
-		}
-		j.add(AtRisk, Blocked, add, "the directory is no longer connected to its destination; if it lacks files, `%s` brings them back", d.RestoreCommand())
+		j.add(AtRisk, Blocked, d.AddCommand()+" --take-over", "the directory is no longer connected to its destination; after a dead disk, "+
+			"`signalbox folders recover %s:` brings all directories back", d.From.Machine)
 	case j.From.No == 0 || j.To.No == 0:
 		j.add(AtRisk, Blocked, j.addCommand(), "one of its daemons is forgotten")
 	}
@@ -77,8 +83,10 @@ func (j *judge) unreachable() {
 	switch refused := j.refused(); {
 	case refused.State != "":
 		j.findings = append(j.findings, refused)
+	case j.isUnmarked:
+		j.add(AtRisk, "", j.whyAwayCommand(), "the directory has lost its .archive-control, or it is another disk")
 	case j.From.Away.Disk:
-		j.add(AtRisk, "", showCommand(j.From), "the directory is gone or was replaced, its disk is not mounted, or its .archive-control was deleted")
+		j.add(AtRisk, "", j.whyAwayCommand(), "the directory is gone or was replaced, or its disk is not mounted")
 	case isMissed && j.o.Listener.CutsOff(j.To.Remote) != "":
 		j.add(AtRisk, "", "", "the destination at %s is offline: the server accepts no other machines", j.targetMachine())
 	case isMissed && j.To.Away.Disk:
@@ -124,8 +132,10 @@ func (j *judge) advice() (list []string) {
 	if d == nil {
 		return nil
 	}
-	if about := d.From.String() + ": "; j.From.Away.Disk {
-		list = append(list, about+"if its disk is not mounted, mount it, and the backup continues", about+d.From.IfDeleted(), about+d.From.IfMoved())
+	if about := d.From.String() + ": "; j.isUnmarked {
+		list = append(list, about+"if it has the right files, run on "+d.From.Machine+": "+d.From.AcceptCommand())
+	} else if j.From.Away.Disk {
+		list = append(list, about+"if its disk is not mounted, mount it, and the backup continues", about+d.From.IfDeleted(), about+d.From.IfMoved(d.To.String()))
 	}
 	if why := j.o.Listener.CutsOff(j.From.Remote); why != "" {
 		list = append(list, d.From.Machine+" cannot connect: "+why)
@@ -154,14 +164,25 @@ func (j *judge) awayAdvice(d *Directories) (list []string) {
 	if away.Since.IsZero() || away.Excused(j.now) && j.isCurrent() {
 		return nil
 	}
+	// One command serves all backups to a destination.
+	first := j.all[slices.IndexFunc(j.all, func(b *Backup) bool { return b.Policy.Directories != nil && b.Policy.Directories.To == d.To })].Policy.Directories
 	if away.Allowed == 0 && !j.hasDestinationStopped() {
-		first := j.all[slices.IndexFunc(j.all, func(b *Backup) bool { return b.Policy.Directories != nil && b.Policy.Directories.To == d.To })]
-		list = append(list, "if "+d.To.String()+" is usually unplugged or off, run: "+first.Policy.Directories.MaxAwayCommand()) // one command serves all
+		list = append(list, "if "+d.To.String()+" is usually unplugged or off, run: "+first.MaxAwayCommand())
 	}
 	if away.Disk {
-		config := path.Join("~", archive.DaemonsDir, j.To.Name, "daemon.toml")
 		list = append(list, "when the disk of "+d.To.String()+" is back, its backups continue by themselves",
-			"if a new disk is mounted in its place, run on "+d.To.Machine+": signalbox daemon accept destination --empty --config "+config)
+			"if it is mounted elsewhere now, run: signalbox folders add "+human.ShellWord(first.From.String())+" --to "+d.To.Machine+":NEW --take-over",
+			"if a new disk is mounted in its place, run on "+d.To.Machine+": "+d.To.AcceptCommand()+" --empty")
 	}
 	return list
+}
+
+// readMark takes from the source's last report why it is away.
+func (j *judge) readMark(tx store.Reader) error {
+	if !j.From.Away.Disk {
+		return nil
+	}
+	alerts, err := registry.SelectAlerts(tx, registry.AlertFilter{DaemonNo: j.From.No, Kind: archive.AlertContentRoot, Limit: 1})
+	j.isUnmarked = len(alerts) > 0 && slices.ContainsFunc(archive.SplitRootProblems(alerts[0].Detail), func(p archive.RootProblem) bool { return p.IsUnmarked })
+	return err
 }

@@ -2,6 +2,7 @@
 package invite
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -45,6 +46,17 @@ type Invitation struct {
 type Machine struct {
 	ID                        uuid.UUID // the client ID that its daemon will have
 	Name, SourceIP, UserAgent string
+	// Voucher stands in for the code; may be zero. The caller has seen the token with it.
+	Voucher Voucher
+	// Others are the machine's daemons that come with it from another server. Only a code admits them.
+	Others []uuid.UUID
+}
+
+// Voucher is a daemon that has joined already. The other daemons of its machine redeem their invitations through it, so that a
+// machine needs one link. With the token, it is all that this daemon shows to register, so it gives nobody more than they had.
+type Voucher struct {
+	ClientID   uuid.UUID `json:"client_id"`
+	StateEpoch uuid.UUID `json:"state_epoch"`
 }
 
 var errGone = fault.New(fault.Gone, "this link has expired or was already used")
@@ -91,20 +103,24 @@ func (s *Service) Create(ctx context.Context, name, by string) (inv Invitation, 
 // Admit invites a daemon that has the token already. It lasts until that daemon has registered.
 func (s *Service) Admit(ctx context.Context, daemon uuid.UUID, by string) error {
 	return s.Store.Update(ctx, "admit daemon", func(tx *store.Tx) error {
-		r := row{id: uuid.New(), madeBy: by}
-		if err := insert(tx, r, s.hash(secret.NewText(rand.Text())), tx.Now().Add(Lifetime)); err != nil {
-			return err
-		}
-		if err := claim(tx, r.id, Machine{ID: daemon}); err != nil {
+		if err := s.admit(tx, daemon, by); err != nil {
 			return err
 		}
 		return audit.RecordAct(ctx, tx, daemon.String())
 	})
 }
 
+func (s *Service) admit(tx *store.Tx, daemon uuid.UUID, by string) error {
+	r := row{id: uuid.New(), madeBy: by}
+	if err := insert(tx, r, s.hash(secret.NewText(rand.Text())), tx.Now().Add(Lifetime)); err != nil {
+		return err
+	}
+	return claim(tx, r.id, Machine{ID: daemon})
+}
+
 func checkFree(tx store.Reader, name string, self uuid.UUID) error {
 	names, err := selectNames(tx, self)
-	if slices.ContainsFunc(names, func(other string) bool { return strings.EqualFold(other, name) }) {
+	if name != "" && slices.ContainsFunc(names, func(other string) bool { return strings.EqualFold(other, name) }) {
 		return fault.New(fault.Conflict, "a daemon is already named %s; choose another name, or remove it with `signalbox daemons forget DAEMON`", name).At("name")
 	}
 	return err
@@ -128,6 +144,11 @@ func (s *Service) Redeem(ctx context.Context, code secret.Text, m Machine) error
 		if err := claim(tx, r.id, m); err != nil {
 			return err
 		}
+		for _, other := range m.Others {
+			if err := s.admit(tx, other, r.madeBy); err != nil {
+				return err
+			}
+		}
 		// The client ID stays out of the log, because it lets a holder of the link repeat this.
 		facts, _ := json.Marshal(map[string]string{"name": m.Name})
 		return s.Audit.Append(tx, audit.Entry{UserID: &r.madeBy, Action: "daemon.invitation.redeemed", TargetType: "daemon_invitation",
@@ -136,9 +157,20 @@ func (s *Service) Redeem(ctx context.Context, code secret.Text, m Machine) error
 	})
 }
 
+func (s *Service) find(tx store.Reader, code secret.Text, m Machine) (row, error) {
+	if m.Voucher == (Voucher{}) {
+		return selectOpen(tx, s.hash(code), m.ID)
+	}
+	voucher, err := selectName(tx, m.Voucher)
+	if machine := archive.MachineOf(voucher); err != nil || machine == "" || machine != archive.MachineOf(m.Name) {
+		return row{}, cmp.Or(err, error(fault.New(fault.Forbidden, "the voucher is of another machine")))
+	}
+	return selectNamed(tx, m.Name, m.ID)
+}
+
 // open finds the invitation if the machine may redeem it, and its maker could still create it.
 func (s *Service) open(tx store.Reader, code secret.Text, m Machine) (row, error) {
-	r, err := selectOpen(tx, s.hash(code), m.ID)
+	r, err := s.find(tx, code, m)
 	var maker access.Principal
 	if err == nil {
 		maker, err = access.PrincipalByID(tx, r.madeBy)
@@ -153,7 +185,8 @@ func (s *Service) open(tx store.Reader, code secret.Text, m Machine) (row, error
 	default:
 		return r, err
 	}
-	if r.name != "" && r.name != m.Name {
+	isItsMachine := archive.MachineOf(m.Name) != "" && archive.MachineOf(m.Name) == archive.MachineName(r.name)
+	if r.name != "" && r.name != m.Name && !isItsMachine {
 		return r, fault.Field("name", "this link is for %s", r.name)
 	}
 	return r, checkFree(tx, m.Name, m.ID)

@@ -34,12 +34,27 @@ func EndLinksOf(tx *store.Tx, person uuid.UUID, personNo int64) error {
 	return err
 }
 
+// isOpen is true for an invitation that the daemon ?3 may redeem at the time ?2.
+const isOpen = `expires_at > ?2 AND (daemon_id IS NULL OR daemon_id = ?3 AND NOT EXISTS (SELECT 1 FROM daemons WHERE id = ?3))`
+
 // selectOpen returns NotFound unless the daemon may redeem the code.
 func selectOpen(tx store.Reader, hash []byte, daemon uuid.UUID) (r row, err error) {
-	err = tx.QueryRow(`SELECT id, name, made_by FROM daemon_invitations WHERE code_hash = ?1 AND expires_at > ?2
-		AND (daemon_id IS NULL OR daemon_id = ?3 AND NOT EXISTS (SELECT 1 FROM daemons WHERE id = ?3))`, hash, tx.Now(), daemon).
+	err = tx.QueryRow(`SELECT id, name, made_by FROM daemon_invitations WHERE code_hash = ?1 AND `+isOpen, hash, tx.Now(), daemon).
 		Scan(&r.id, &r.name, &r.madeBy)
 	return r, err
+}
+
+// selectNamed is selectOpen for the invitation of a name.
+func selectNamed(tx store.Reader, name string, daemon uuid.UUID) (r row, err error) {
+	err = tx.QueryRow(`SELECT id, name, made_by FROM daemon_invitations WHERE name = ?1 AND `+isOpen, name, tx.Now(), daemon).
+		Scan(&r.id, &r.name, &r.madeBy)
+	return r, err
+}
+
+// selectName returns NotFound for a voucher that is forgotten, or has another database.
+func selectName(tx store.Reader, v Voucher) (name string, err error) {
+	err = tx.QueryRow(`SELECT name FROM daemons WHERE id = ? AND state_epoch = ? AND forgotten_at IS NULL`, v.ClientID, v.StateEpoch).Scan(&name)
+	return name, err
 }
 
 // selectNames lists the names of other daemons, including those that have redeemed a code and are still being set up.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/google/uuid"
 
@@ -79,10 +80,10 @@ func checkBackup(policies []*Policy, b backups.Directories) error {
 
 // BackupDisks says whether the two ends of a backup share a disk; reported is false until their daemons have described them. What is
 // known of another directory on the source's disk holds for this one too. If the disks differ, that is set in b.
-func (s *Service) BackupDisks(ctx context.Context, b *backups.Directories, source, target uuid.UUID) (same copies.Sharing, reported bool, err error) {
+func (s *Service) BackupDisks(ctx context.Context, b *backups.Directories, source uuid.UUID, target Place) (same copies.Sharing, reported bool, err error) {
 	from := copies.DaemonRoot{Daemon: source, Root: b.From.RootID()}
 	err = s.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		same, reported, err = copies.SameDisk(tx, from, copies.DaemonRoot{Daemon: target, Root: from.Root})
+		same, reported, err = copies.SameDisk(tx, from, copies.DaemonRoot{Daemon: target.Daemon, Root: target.Root})
 		if err != nil || !reported || same != copies.Unknown {
 			b.SeparateDisks = same == copies.No
 			return err
@@ -90,7 +91,7 @@ func (s *Service) BackupDisks(ctx context.Context, b *backups.Directories, sourc
 		policies, err := selectPolicies(tx)
 		for _, p := range policies {
 			other := p.Rule.Backup
-			if err != nil || other == nil || !other.SeparateDisks || p.Rule.On[0].Daemon != target {
+			if err != nil || other == nil || !other.SeparateDisks || p.Rule.On[0].Daemon != target.Daemon {
 				continue
 			}
 			var sources copies.Sharing
@@ -107,9 +108,12 @@ func (s *Service) BackupDisks(ctx context.Context, b *backups.Directories, sourc
 
 // SaveBackup creates and enables the policy of a backup. One that exists keeps its settings, and follows daemons that were replaced.
 // A new one lets its destination be away for as long as the others there do, and keeps as much free there.
-func (s *Service) SaveBackup(ctx context.Context, b backups.Directories, source, target uuid.UUID, by string) (id uuid.UUID, err error) {
-	on := []Place{{Daemon: target, Root: b.From.RootID()}}
+func (s *Service) SaveBackup(ctx context.Context, b backups.Directories, source uuid.UUID, target Place, by string) (id uuid.UUID, err error) {
+	on := []Place{target}
 	err = s.update(ctx, func(tx *store.Tx, w *world) (err error) {
+		if err := s.followMoves(ctx, tx, w, b, source, target.Daemon); err != nil {
+			return err
+		}
 		if err := checkBackup(w.policies, b); err != nil {
 			return err
 		}
@@ -135,13 +139,46 @@ func (s *Service) SaveBackup(ctx context.Context, b backups.Directories, source,
 				return err
 			}
 		}
-		tx.Hint(s.endRest)
-		if err := save(ctx, tx, p); err != nil {
-			return err
-		}
-		return s.o.Backups.Keep(tx, p.No, []backups.Pair{{SourceRoot: on[0].Root, Target: target, TargetRoot: on[0].Root}})
+		return s.saveBackup(ctx, tx, p)
 	})
 	return id, err
+}
+
+func (s *Service) saveBackup(ctx context.Context, tx *store.Tx, p *Policy) error {
+	tx.Hint(s.endRest)
+	if err := save(ctx, tx, p); err != nil {
+		return err
+	}
+	on := p.Rule.On[0]
+	return s.o.Backups.Keep(tx, p.No, []backups.Pair{{SourceRoot: p.Rule.Backup.From.RootID(), Target: on.Daemon, TargetRoot: on.Root}})
+}
+
+// followMoves gives all backups of two daemons the paths at which those have their directories now.
+func (s *Service) followMoves(ctx context.Context, tx *store.Tx, w *world, now backups.Directories, source, target uuid.UUID) error {
+	for _, p := range w.ofDirectories() {
+		r, was := &p.Rule, *p.Rule.Backup
+		if r.Source == source {
+			r.Backup.From = now.From
+		}
+		if r.On[0].Daemon == target {
+			r.Backup.To = now.To
+		}
+		if *r.Backup == was {
+			continue
+		}
+		for _, patterns := range [][]string{r.Selection.Paths, r.Selection.Exclude} {
+			for i, pattern := range patterns {
+				if first, _, _ := strings.Cut(pattern, "/"); first == was.From.RootID() {
+					patterns[i] = r.Backup.From.RootID() + pattern[len(first):]
+				}
+			}
+		}
+		p.Revision++
+		if err := s.saveBackup(ctx, tx, p); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // largestReserve is the KeepFree of the backup to a destination that leaves most free there; 0 if there are none.

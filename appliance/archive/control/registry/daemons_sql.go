@@ -183,7 +183,8 @@ func clearAlert(tx *store.Tx, alertNo int64) error {
 	return err
 }
 
-func selectAlerts(tx store.Reader, f AlertFilter) ([]Alert, error) {
+// SelectAlerts returns the newest first.
+func SelectAlerts(tx store.Reader, f AlertFilter) ([]Alert, error) {
 	return store.List(tx, func(row *store.Row) (a Alert, err error) {
 		var daemon, job uuid.NullUUID
 		if err := row.Scan(&a.No, &a.DaemonNo, &daemon, &a.JobNo, &job, &a.Kind, &a.Detail, &a.RaisedAt, &a.LastAt, &a.Times,

@@ -330,7 +330,7 @@ func (r *Registry) Alerts(ctx context.Context, f AlertFilter) (list []Alert, err
 		f.Limit = 100
 	}
 	err = r.store.View(ctx, func(tx store.Reader) error {
-		list, err = selectAlerts(tx, f)
+		list, err = SelectAlerts(tx, f)
 		return err
 	})
 	return list, err
