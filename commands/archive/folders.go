@@ -19,15 +19,13 @@ func NewFoldersCommand(opts *cli.Options) *cobra.Command {
 		Use:   "folders",
 		Short: "Back up directories to another disk or machine",
 		Long: `Back up directories to another disk or machine. The copy is plain files at DESTINATION/MACHINE/DIRECTORY. It follows your
-edits every hour, and old versions are kept; "signalbox versions" brings them back.
-
-Each backup is a policy, so "signalbox policies update" changes its settings.`,
+edits every hour, and old versions are kept; "signalbox versions" brings them back.`,
 		Example: `  signalbox folders add ~/Documents --to /mnt/backup
   signalbox folders add ~/Documents --to nas:/volume1/backup
   signalbox folders list`,
 	}
 	cmd.AddCommand(newFoldersAddCommand(opts), newFoldersListCommand(opts), newFoldersRunCommand(opts), newFoldersRecoverCommand(opts),
-		newFoldersRemoveCommand(opts))
+		newFoldersUpdateCommand(opts), newFoldersApproveCommand(opts), newFoldersDismissCommand(opts), newFoldersRemoveCommand(opts))
 	return cmd
 }
 

@@ -53,31 +53,36 @@ If nothing else uses the directory, its machine stops serving it.`,
 	return cmd
 }
 
-// findFolder returns the directory also if it has no backup.
-func findFolder(ctx context.Context, c *cli.Client, here *thisMachine, typedFrom, typedTo string) (f shape.Folder, err error) {
-	var from, to archive.Directory
+// findFolders returns the backups of a directory to one destination or to all, and the directory also if it has none.
+func findFolders(ctx context.Context, c *cli.Client, here *thisMachine, typedFrom, typedTo string) (from archive.Directory, found []shape.Folder, err error) {
+	var to archive.Directory
 	if from, err = here.directory("DIRECTORY", typedFrom); err != nil {
-		return f, err
+		return from, nil, err
 	}
 	if typedTo != "" {
 		if to, err = here.directory("--to", typedTo); err != nil {
-			return f, err
+			return from, nil, err
 		}
 	}
 	rows, err := listFolders(ctx, c, false)
-	if err != nil {
-		return f, err
-	}
-	found := slices.DeleteFunc(cli.Values(rows), func(f shape.Folder) bool {
+	found = slices.DeleteFunc(cli.Values(rows), func(f shape.Folder) bool {
 		return f.From != shape.Directory(from) || typedTo != "" && f.To != shape.Directory(to)
 	})
-	switch len(found) {
-	case 0:
-		return shape.Folder{From: shape.Directory(from)}, &cli.ExitError{Code: cli.ExitNotFound, Msg: "there is no such backup of " + from.String(), Hint: "see `signalbox folders list`"}
-	case 1:
-		return found[0], nil
+	if err == nil && len(found) == 0 {
+		err = &cli.ExitError{Code: cli.ExitNotFound, Msg: "there is no such backup of " + from.String(), Hint: "see `signalbox folders list`"}
 	}
-	return f, cli.Usagef("%s has several destinations, such as %s; name one with --to", from, found[0].To)
+	return from, found, err
+}
+
+// findFolder is findFolders for a command about one backup.
+func findFolder(ctx context.Context, c *cli.Client, here *thisMachine, typedFrom, typedTo string) (shape.Folder, error) {
+	from, found, err := findFolders(ctx, c, here, typedFrom, typedTo)
+	if err != nil {
+		return shape.Folder{From: shape.Directory(from)}, err
+	} else if len(found) > 1 {
+		return shape.Folder{}, cli.Usagef("%s has several destinations, such as %s; name one with --to", from, found[0].To)
+	}
+	return found[0], nil
 }
 
 // removeFolder removes the policy only after the routes, so that a refusal leaves something to repeat the command for.

@@ -47,11 +47,7 @@ For the ID that versions restore has printed, it puts back the files that were r
 				if !found {
 					return err
 				}
-				if err := confirm.Ask(opts, "Undo the restore of "+r.V.Path+"? The files that it replaced come back, and those that it brought "+
-					"move to .archive-control/restores."); err != nil {
-					return err
-				}
-				return turnRestore(ctx, opts, opts.Client(), r.V.ID, "undo", watch)
+				return undoRestore(ctx, opts, &confirm, &r.V, watch)
 			}
 			if err := confirm.Ask(opts, restoreQuestion(&j.V.Job)); err != nil {
 				return err

@@ -39,7 +39,7 @@ type policyFlags struct {
 
 func (r *policyFlags) add(cmd *cobra.Command, opts *cli.Options) {
 	f := cmd.Flags()
-	r.given = f.Changed
+	r.addForBackups(cmd, opts)
 	f.StringVar(&r.from, "from", "", "the source daemon")
 	addSelection(cmd, &r.selection)
 	f.IntVar(&r.copies, "copies", 2, "how many copies to keep, including the source until it is evicted")
@@ -52,20 +52,25 @@ func (r *policyFlags) add(cmd *cobra.Command, opts *cli.Options) {
 	f.BoolVar(&r.libraryLinks, "allow-library-links", false, "also evict files that have hard links elsewhere; those links stay")
 	f.BoolVar(&r.attributeLoss, "allow-attribute-loss", false, "also evict files whose ACLs or extended attributes the copy lacks")
 	f.BoolVar(&r.refresh, "refresh", false, "back folders up: their copies follow the source, and keep old versions")
+	cli.DurationVar(f, &r.maxAway, "max-away", 0, "how long the daemons of --on and --to may be offline or without their disks before an alert, such as 30d")
+	f.BoolVar(&r.leaveStopped, "leave-stopped", false, "do not start torrents at their copies, so that only the source seeds")
+	for _, flag := range []string{"from", "on", "to"} {
+		_ = cmd.RegisterFlagCompletionFunc(flag, completeDaemons(opts))
+	}
+}
+
+// addForBackups adds the flags that `folders update` has too.
+func (r *policyFlags) addForBackups(cmd *cobra.Command, opts *cli.Options) {
+	f := cmd.Flags()
+	r.given, r.options = f.Changed, opts
 	f.StringVar(&r.refreshLimit, "refresh-limit", "", "ask for approval when more of the files are removed or replaced, from 1% to 100% (default 30%)")
-	r.options = opts
 	f.StringArrayVar(&r.ignore, "ignore", nil, "also ignore files inside folders by this gitignore pattern; repeatable; '' empties the list, which starts with system litter")
 	f.StringVar(&r.ignoreFile, "ignore-file", "", "also ignore files by the patterns in this gitignore file; - is stdin")
 	f.StringVar(&r.keepVersions, "keep-versions", "", "how long to keep replaced files, such as 90d or forever; thin keeps all for 2 days, daily ones for 3 months, then monthly ones (default thin)")
 	f.StringVar(&r.keepDeleted, "keep-deleted", "", "how long to keep the last version of a deleted file, such as 365d (default forever)")
-	cli.DurationVar(f, &r.maxAway, "max-away", 0, "how long the daemons of --on and --to may be offline or without their disks before an alert, such as 30d")
-	f.BoolVar(&r.leaveStopped, "leave-stopped", false, "do not start torrents at their copies, so that only the source seeds")
-	f.StringVar(&r.keepFree, "keep-free", "", "space to leave free at targets, such as 10GiB (default 1GiB)")
-	f.StringVar(&r.hours, "hours", "", "start jobs only in these hours, such as 22:00-06:00")
-	cli.DurationVar(f, &r.every, "every", time.Hour, "how old the daemons' inventories may get, from 1m to 7d")
-	for _, flag := range []string{"from", "on", "to"} {
-		_ = cmd.RegisterFlagCompletionFunc(flag, completeDaemons(opts))
-	}
+	f.StringVar(&r.keepFree, "keep-free", "", "space to leave free at the destination, such as 10GiB (default 1GiB)")
+	f.StringVar(&r.hours, "hours", "", "start work only in these hours, such as 22:00-06:00")
+	cli.DurationVar(f, &r.every, "every", time.Hour, "how often to check for changes, from 1m to 7d")
 }
 
 // apply changes the rule by the flags that were given.

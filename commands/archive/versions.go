@@ -23,7 +23,7 @@ func NewVersionsCommand(opts *cli.Options) *cobra.Command {
   signalbox versions restore photos/2026/a.jpg
   signalbox versions restore photos --as-of 2026-06-01 --beside`,
 	}
-	cmd.AddCommand(newVersionsListCommand(opts), newVersionsRestoreCommand(opts))
+	cmd.AddCommand(newVersionsListCommand(opts), newVersionsRestoreCommand(opts), newVersionsUndoCommand(opts))
 	return cmd
 }
 

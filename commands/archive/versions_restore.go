@@ -179,7 +179,7 @@ func endRestore(o *cli.Options, r cli.Record[shape.Restore]) error {
 		o.Out.Text("restore %s %s", r.V.ID, r.V.State)
 		switch r.V.State {
 		case "completed":
-			o.Out.Say("`signalbox jobs restore %s` undoes it", id)
+			o.Out.Say("`signalbox versions undo %s` undoes it", id)
 		case "running":
 			o.Out.Say("it goes on by itself; `signalbox jobs watch %s` waits for it", id)
 		}
@@ -189,7 +189,7 @@ func endRestore(o *cli.Options, r cli.Record[shape.Restore]) error {
 
 func (run *restoreRun) showPreview(o *cli.Options, r *shape.Restore) error {
 	for _, p := range r.Parts {
-		facts := [][2]string{{"restore", p.Name}, {"snapshot", o.Out.Exact(p.AsOf) + ", at " + p.From.Name}, {"into", p.To.Name + ":" + p.Root}}
+		facts := [][2]string{{"restore", p.Name}, {"snapshot", o.Out.Exact(p.AsOf) + ", at " + p.Holder}, {"into", p.Into}}
 		if r.Beside != nil {
 			facts[2][1] += "/" + *r.Beside
 		}

@@ -169,7 +169,7 @@ func TestABackupIsVerifiedAndPrunedThroughTheServer(t *testing.T) {
 	r.says("signalbox folders run; signalbox folders list; cat "+r.usb+"/HOW-TO-RESTORE.txt", "HISTORY", " 16 B ", "mine")
 	r.says("signalbox snapshots verify Photos", "every version is intact")
 	r.says("signalbox snapshots prune Photos --dry-run", "daily ones for 3 months", "would remove 0 snapshots")
-	r.says("signalbox policies update ./Photos --keep-versions 90d --yes && signalbox folders run && signalbox snapshots prune "+r.usb+"/*/Photos",
+	r.says("signalbox folders update ./Photos --keep-versions 90d --yes && signalbox folders run && signalbox snapshots prune "+r.usb+"/*/Photos",
 		"every version for 90 days")
 	r.says("printf X | dd conv=notrunc of=$(find " + r.usb + " -path '*/history/*/loose.jpg')")
 	r.says("signalbox snapshots verify Photos || echo failed", "lost: loose.jpg", "failed")

@@ -157,7 +157,18 @@ func (j *judge) add(state State, trouble Trouble, next, format string, args ...a
 	return &j.findings[len(j.findings)-1]
 }
 
+// folderVerbs are those of `folders` for some of `policies`.
+var folderVerbs = map[string]string{"approve": "approve", "forget": "dismiss", "retry": "run", "show": "run", "update": "update"}
+
+// policyCommand names the directory instead of the policy where `folders add` has made that.
 func (b *Backup) policyCommand(verb string) string {
+	if ours := folderVerbs[verb]; ours != "" && b.Policy.Directories != nil {
+		command := "signalbox folders " + ours + " " + human.ShellWord(b.Source())
+		if verb == "forget" || verb == "update" {
+			command += " --to " + human.ShellWord(b.Destination())
+		}
+		return command
+	}
 	return "signalbox policies " + verb + " " + human.ShellWord(b.Policy.Name)
 }
 
@@ -245,11 +256,12 @@ func (j *judge) unread() {
 		j.add(AtRisk, NoSpace, "", "the destination has no space for %s%s", p, j.historyToFree())
 	}
 	if p := j.Problems[unreadable]; p.Count > 0 {
-		j.add(AtRisk, Blocked, "", "%s cannot be read%s; give the daemon access, or add an ignore pattern to the policy", p, p.because())
+		j.add(AtRisk, Blocked, "", "%s cannot be read%s; give the daemon access, or ignore it with `%s --ignore PATTERN`", p, p.because(),
+			j.policyCommand("update"))
 	}
 	if p := j.Problems[notStored]; p.Count > 0 {
-		j.add(AtRisk, Blocked, "", "the destination cannot store %s%s; use a Linux file system such as ext4 there, or add an ignore pattern to the policy",
-			p, p.because())
+		j.add(AtRisk, Blocked, "", "the destination cannot store %s%s; use a Linux file system such as ext4 there, or ignore it with `%s --ignore PATTERN`",
+			p, p.because(), j.policyCommand("update"))
 	}
 	if p := j.Problems[outwardLink]; p.Count > 0 && j.Newest.Files == 0 {
 		j.add(AtRisk, Blocked, "", "the directory has no file of its own: %s is a symbolic link, and what it leads to is not backed up; add that directory", p)
@@ -332,8 +344,11 @@ func (j *judge) unproven() {
 	case j.sharing == copies.Yes:
 		j.add(AtRisk, OneDisk, "", "the directory and its backup are on the same disk")
 	case !j.VerifiedAt.IsZero() && j.now.Sub(j.VerifiedAt) > maxAge:
-		j.add(AtRisk, "", "signalbox copies scrub --all --daemon "+human.ShellWord(j.To.Name), "the copy has not been verified for %s",
-			human.FlooredSpan(j.now.Sub(j.VerifiedAt)))
+		next := "signalbox copies scrub --all --daemon " + human.ShellWord(j.To.Name)
+		if d != nil {
+			next = "signalbox snapshots verify " + human.ShellWord(j.Source()) + " --from " + human.ShellWord(j.Holder())
+		}
+		j.add(AtRisk, "", next, "the copy has not been verified for %s", human.FlooredSpan(j.now.Sub(j.VerifiedAt)))
 	}
 }
 
