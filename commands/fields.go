@@ -22,6 +22,8 @@ var typedFields = map[string][]string{
 	"categories":        {"--category"},
 	"trackers":          {"--tracker"},
 	"channel":           {"CHANNEL"},
+	"daemon":            {"--from"},
+	"keep":              {"--keep-versions"},
 	"channel_id":        {"--channel"},
 	"channel_type":      {"--type"},
 	"channels":          {"--channel"},

@@ -18,7 +18,7 @@ delete-message demo diff disable dismiss doctor dry-run edit edit-message enable
 healthcheck ignore import items leave limit link list ls manifest move narrow order password pause policy preview prune purge queue recover refresh
 remove reopen repair replicate requeue reset resolve resources restore resume resync retry review revoke role rollback rooms rotate
 routes run runs say scrub search secret send serve set setups show skip start status storage tail take-over test transfer tree
-trends trigger unarchive unlink unpair update vacuum verify version versions watch`)
+trends trigger unarchive undo unlink unpair update vacuum verify version versions watch`)
 
 // repeatable are the commands that sound as if they needed --if-missing, with the reason why they do not.
 var repeatable = map[string]string{

@@ -87,7 +87,7 @@ func (r *backupRig) useReserve() {
 	r.are("at_risk: the destination has no space")
 	var list []shape.Folder
 	r.Do("GET", "/archive/folders", nil, 200, &list)
-	if next := list[0].Next; next == nil || !strings.HasSuffix(*next, list[0].Policy+" --keep-free 64MiB") {
+	if next := list[0].Next; next == nil || !strings.HasSuffix(*next, " --keep-free 64MiB") {
 		r.t.Fatalf("%+v", list[0])
 	}
 	r.changePolicy(list[0].Policy, func(rule *shape.PolicyRule) { rule.KeepFreeBytes = 64 << 20 })

@@ -40,7 +40,7 @@ func (j *join) findVoucher(ctx context.Context, dir archive.Directory) error {
 	}
 	if m.FindMember(isBeside) == nil {
 		return &cli.ExitError{Code: cli.ExitUsage, Msg: "this user has not joined as machine " + dir.Machine + ", so the command needs a LINK",
-			Hint: "get one with `signalbox daemons invite` on the server"}
+			Hint: "get one with `signalbox daemons invite` on the server, and add it to this same command, with all its flags"}
 	}
 	var c *daemonhost.Member
 	var status daemonhost.Status

@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/invite"
 	"signalbox/appliance/archive/control/policy"
+	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/daemonhost"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/loop"
@@ -37,6 +38,7 @@ type folderAdd struct {
 	machine            *localMachine
 	createsDirectories bool
 	before             beforeFlag
+	ignore             []string
 }
 
 func (a *folderAdd) begin(o *cli.Options) {
@@ -94,6 +96,9 @@ destination has a new path, add --take-over: its backups follow. After a dead di
 				}
 				a.maxAwaySeconds = new(int64(maxAway / time.Second))
 			}
+			if _, err := folder.ParseIgnore(a.ignore); err != nil {
+				return cli.Usagef("--ignore: %w", err)
+			}
 			a.begin(opts)
 			if err := cmp.Or(a.dropUser(cmd.Context(), args[0], &a.from), a.dropUser(cmd.Context(), to, &a.to)); err != nil {
 				return err
@@ -106,6 +111,7 @@ destination has a new path, add --take-over: its backups follow. After a dead di
 	_ = cmd.MarkFlagRequired("to") // it exists
 	f.BoolVar(&a.takeOver, "take-over", false, "replace the directory's earlier path, disk, machine or daemon")
 	cli.DurationVar(f, &maxAway, "max-away", 0, "how long the destination may be unplugged or off before an alert, such as 30d; applies to all its backups")
+	f.StringArrayVar(&a.ignore, "ignore", nil, "leave out files by this gitignore pattern, at all destinations; repeatable")
 	a.before.add(cmd)
 	a.addSetupFlags(cmd, opts)
 	return cmd
@@ -120,7 +126,7 @@ func (a *folderAdd) run(ctx context.Context) error {
 		err = a.replaceEarlier(ctx, rows)
 	}
 	if err == nil {
-		err = a.changeBefore(ctx)
+		err = cmp.Or(a.changeBefore(ctx), a.addIgnored(ctx, rows))
 	}
 	if err != nil {
 		return err
@@ -145,8 +151,20 @@ func (a *folderAdd) run(ctx context.Context) error {
 	return a.Print(doc, a.Out.Line("%s is being backed up to %s; `%s folders list` shows when it is safe", a.from, a.to, cli.ProgramName()))
 }
 
+// addIgnored is for the backups that the directory has already.
+func (a *folderAdd) addIgnored(ctx context.Context, rows []shape.Folder) (err error) {
+	change := &folderChange{Options: a.Options}
+	flags := &policyFlags{ignore: a.ignore, given: func(flag string) bool { return flag == "ignore" }}
+	for _, f := range rows {
+		if err == nil && len(a.ignore) > 0 && f.From == shape.Directory(a.from) {
+			err = change.update(ctx, f, flags)
+		}
+	}
+	return err
+}
+
 func (a *folderAdd) request(ctx context.Context) (setup shape.FolderSetup, err error) {
-	body := shape.NewFolder{From: shape.Directory(a.from), To: shape.Directory(a.to), SeparateDisks: a.separate, MaxAwaySeconds: a.maxAwaySeconds}
+	body := shape.NewFolder{From: shape.Directory(a.from), To: shape.Directory(a.to), SeparateDisks: a.separate, MaxAwaySeconds: a.maxAwaySeconds, Ignore: a.ignore}
 	err = a.client.Post(ctx, foldersPath, body, &setup)
 	if setup.Stage == shape.SetupWaiting && setup.ID != nil && !a.takeOver { // --max-away is set, so nobody need switch the other machine on
 		setup.Waiting = slices.DeleteFunc(setup.Waiting, func(d shape.AwaitedDaemon) bool {

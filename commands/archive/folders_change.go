@@ -61,12 +61,12 @@ func newFoldersUpdateCommand(opts *cli.Options) *cobra.Command {
 				if err := x.update(ctx, f, flags); err != nil {
 					return err
 				}
+				x.done("the backup of %s to %s is changed", f.From, f.To)
 			}
 			return nil
 		})
 	flags.addForBackups(cmd, opts)
-	cmd.Flags().StringArrayVar(&flags.selection.Exclude, "exclude", nil, "leave out files and folders at the top by this name; repeatable; replaces the earlier ones")
-	cmd.MarkFlagsOneRequired("every", "hours", "ignore", "ignore-file", "exclude", "keep-versions", "keep-deleted", "keep-free", "refresh-limit")
+	cmd.MarkFlagsOneRequired("every", "hours", "ignore", "ignore-file", "keep-versions", "keep-deleted", "keep-free", "refresh-limit")
 	return cmd
 }
 
@@ -88,9 +88,6 @@ func (x *folderChange) update(ctx context.Context, f shape.Folder, flags *policy
 		if err = x.confirm.Ask(x.Options, fmt.Sprintf("Old versions of %s in %s could then expire. Save the change?", f.From, f.To)); err == nil {
 			err = save(true)
 		}
-	}
-	if err == nil {
-		x.done("the backup of %s to %s is changed", f.From, f.To)
 	}
 	return err
 }

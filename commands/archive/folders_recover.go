@@ -14,20 +14,21 @@ import (
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/backups"
 	"signalbox/appliance/daemonhost"
-	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
 	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
-// folderRecovery is one run of folders recover. It replaces no file, so it can be repeated.
+// folderRecovery is one run of folders recover. It can be repeated.
 type folderRecovery struct {
 	folderAdd
 	of       string              // the machine
 	chosen   []archive.Directory // empty: all of that machine
 	pairs    []backups.Directories
 	failures []string
+	asOf     string // for a directory whose large change waits for approval
+	existing string // what happens to files that differ from the backup; empty: ask
 }
 
 func newFoldersRecoverCommand(opts *cli.Options) *cobra.Command {
@@ -37,17 +38,21 @@ func newFoldersRecoverCommand(opts *cli.Options) *cobra.Command {
 		Use:   "recover [[MACHINE:][DIRECTORY]...]",
 		Short: "Bring back all directories of a machine after a dead disk, and go on backing them up",
 		Long: `Bring back all directories of a machine, or those named, after a dead disk or a reinstall. It creates the missing ones, adds the
-missing files from their latest backups, and resumes the backups with their history. Files that are there stay as they are.
+missing files from their latest backups, and resumes the backups with their history. If files are there that differ from the backup,
+as after a reinstall, it lists them and asks.
 
 Mount the new disk first. If the server is new too, name the destination with --from. For another machine it prints one command to
 run there, and waits for up to 15 minutes. Repeat the command if a step fails.`,
 		Example: `  signalbox folders recover
   signalbox folders recover --from /mnt/backup --machine desk
-  signalbox folders recover laptop: --yes --json`,
+  signalbox folders recover laptop: --from /volume1/backup --yes --json`,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r.begin(opts)
 			r.takeOver, r.createsDirectories = true, true
+			if _, err := parseAsOf(r.asOf, opts.Now()); err != nil {
+				return err
+			}
 			if err := r.choose(args); err != nil {
 				return err
 			}
@@ -63,6 +68,9 @@ run there, and waits for up to 15 minutes. Repeat the command if a step fails.`,
 		},
 	}
 	cmd.Flags().StringArrayVar(&from, "from", nil, "a destination to search for backups, [MACHINE:]PATH; may be repeated")
+	cmd.Flags().StringVar(&r.asOf, "as-of", "", "the time to go back to, for directories in which many files were replaced or removed at once")
+	cmd.Flags().Var(&cli.OneOf{Into: &r.existing, Words: []string{"keep", "replace"}}, "existing",
+		"keep or replace the files that differ from the backup; replaced ones move to .archive-control/restores")
 	r.addSetupFlags(cmd, opts)
 	return cmd
 }
@@ -95,7 +103,12 @@ func (r *folderRecovery) recover(ctx context.Context, named []archive.Directory)
 		r.Out.Say("%s, from %s", pair.From, pair.To)
 		directories, destinations = withDirectory(directories, pair.From), withDirectory(destinations, pair.To)
 	}
-	question := "Create what is missing of " + human.Plural(len(directories), "directory", "directories") + ", and restore it? Their disks must be mounted."
+	where := r.of
+	if r.has(directories[0]) {
+		where = "this machine"
+	}
+	question := "Create what is missing of " + human.Plural(len(directories), "directory", "directories") + " on " + where +
+		", and restore it? Their disks must be mounted."
 	if err := r.confirm.Ask(r.Options, question); err != nil {
 		return err
 	}
@@ -104,12 +117,12 @@ func (r *folderRecovery) recover(ctx context.Context, named []archive.Directory)
 	}
 	var recovered []shape.Directory
 	for _, d := range directories {
-		if err := r.restore(ctx, d); ctx.Err() != nil {
+		if isComplete, err := r.restore(ctx, d); ctx.Err() != nil {
 			return ctx.Err()
 		} else if err != nil {
-			r.failures = append(r.failures, d.String()+": "+err.Error())
-		} else if err := r.resume(ctx, d); err != nil {
-			r.failures = append(r.failures, d.String()+" is back, but not backed up: "+err.Error())
+			r.failures = append(r.failures, d.String()+": "+withHint(err))
+		} else if err := r.resume(ctx, d, isComplete); err != nil {
+			r.failures = append(r.failures, d.String()+" is back, but not backed up: "+withHint(err))
 		} else {
 			recovered = append(recovered, shape.Directory(d))
 		}
@@ -127,6 +140,13 @@ func (r *folderRecovery) failure() error {
 	}
 	return &cli.ExitError{Code: cli.ExitFailed, Msg: "not everything is recovered: " + cli.OneLine(strings.Join(r.failures, "; ")),
 		Hint: "correct that, and repeat the command; the backups of a missing directory are off until it is back"}
+}
+
+func withHint(err error) string {
+	if exit, ok := errors.AsType[*cli.ExitError](err); ok && exit.Hint != "" {
+		return err.Error() + " (" + exit.Hint + ")"
+	}
+	return err.Error()
 }
 
 func withDirectory(list []archive.Directory, d archive.Directory) []archive.Directory {
@@ -176,7 +196,7 @@ func (r *folderRecovery) find(ctx context.Context, named []archive.Directory) er
 		case r.canReach(ctx, pair.To):
 			r.pairs = append(r.pairs, pair)
 		default:
-			r.failures = append(r.failures, pair.To.String()+" cannot be reached for "+pair.From.Path+"; connect it, or name it with --from")
+			r.failures = append(r.failures, pair.To.String()+" cannot be reached for "+pair.From.Path+"; when it is back, repeat this with --from "+cli.ShellQuote(pair.To.String()))
 		}
 	}
 	for _, d := range r.chosen {
@@ -200,7 +220,7 @@ func errNoCopies(to archive.Directory) error {
 func errNoBackup(what string, others []string) error {
 	hint := "name its destination with --from"
 	if slices.Sort(others); len(others) > 0 {
-		hint += "; if this machine had another name, give that with --machine; there are backups of " + cli.OneLine(strings.Join(slices.Compact(others), ", "))
+		hint += "; name another machine as MACHINE:, or give this one its earlier name with --machine; there are backups of " + cli.OneLine(strings.Join(slices.Compact(others), ", "))
 	}
 	return &cli.ExitError{Code: cli.ExitNotFound, Msg: "no backup of " + what + " is known", Hint: hint}
 }
@@ -251,7 +271,7 @@ func (r *folderRecovery) serve(ctx context.Context, directories, destinations []
 		}
 		// A backup before the restore would make the new directory the latest snapshot, with only what programs have written there.
 		dir := archive.Directory(d.Directory)
-		if err := r.setEnabled(ctx, dir, false); err != nil {
+		if err := r.setEnabled(ctx, dir, false, func(archive.Directory) bool { return true }); err != nil {
 			return err
 		}
 		if r.has(dir) {
@@ -296,42 +316,12 @@ func (r *folderRecovery) hasItsRoots(ctx context.Context, d knownDaemon) bool {
 		!slices.ContainsFunc(roots, func(s shape.Storage) bool { return s.Error != nil })
 }
 
-func (r *folderRecovery) restore(ctx context.Context, d archive.Directory) error {
-	var restore cli.Record[shape.Restore]
-	body := shape.NewRestore{Path: d.String(), AddOnly: true}
-	err := patiently(r.client).Post(ctx, restoresPath, body, &restore)
-	if pinned, ok := fault.Details(err)["pinned"].(string); ok {
-		r.Out.Say("%s lost many files at once; taking those from before that, as of %s", d, cli.OneLine(pinned))
-		if body.AsOf, err = parseAsOf(pinned, r.Now()); err == nil {
-			err = patiently(r.client).Post(ctx, restoresPath, body, &restore)
-		}
+// resume sets up the backups of a directory again. One that could not be reached stays off if it may have newer files, so that it
+// cannot follow a directory that lacks them, and the next recovery takes them from it.
+func (r *folderRecovery) resume(ctx context.Context, d archive.Directory, isComplete bool) error {
+	resumes := func(to archive.Directory) bool {
+		return isComplete || slices.Contains(r.pairs, backups.Directories{From: d, To: to})
 	}
-	if err != nil {
-		return err
-	}
-	if err := awaitRestore(ctx, r.Options, r.client, &restore, 0); err != nil {
-		return err
-	}
-	r.Warn(restore.V.Warnings)
-	missing := restore.V.Sum()
-	if restore.V.State == "previewed" && missing.Files()+missing.Touched > 0 {
-		if err := r.client.Post(ctx, restoresPath+cli.APIPath(restore.V.ID, "start"), shape.NoFields{}, &restore); err != nil {
-			return err
-		}
-		if err := awaitRestore(ctx, r.Options, r.client, &restore, 0); err != nil {
-			return err
-		}
-	}
-	if err := restoreFailure(&restore.V); err != nil {
-		return err
-	}
-	r.Warn(restore.V.Sum().Problems)
-	r.Out.Say("%s: %s restored", d, human.Count(missing.Added, "file"))
-	return nil
-}
-
-// resume sets up the backups of a directory again.
-func (r *folderRecovery) resume(ctx context.Context, d archive.Directory) error {
 	for _, pair := range r.pairs {
 		if r.from, r.to = pair.From, pair.To; pair.From != d {
 			continue
@@ -341,17 +331,17 @@ func (r *folderRecovery) resume(ctx context.Context, d archive.Directory) error 
 			_, err = r.finish(ctx, setup)
 		}
 		if err != nil {
-			return errors.Join(err, r.setEnabled(ctx, d, true))
+			return errors.Join(err, r.setEnabled(ctx, d, true, resumes))
 		}
 	}
-	return r.setEnabled(ctx, d, true)
+	return r.setEnabled(ctx, d, true, resumes)
 }
 
-// setEnabled turns all backups of a directory on or off.
-func (r *folderRecovery) setEnabled(ctx context.Context, d archive.Directory, on bool) error {
+// setEnabled turns the backups of a directory to some destinations on or off.
+func (r *folderRecovery) setEnabled(ctx context.Context, d archive.Directory, on bool, at func(archive.Directory) bool) error {
 	rows, err := listFolders(ctx, r.client, false)
 	for _, f := range cli.Values(rows) {
-		if err != nil || f.From != shape.Directory(d) {
+		if err != nil || f.From != shape.Directory(d) || !at(archive.Directory(f.To)) {
 			continue
 		}
 		var p shape.ArchivePolicy

@@ -30,8 +30,8 @@ func (a *folderAdd) warnOfFullDestination(ctx context.Context, setup shape.Folde
 	free := roots[i].FreeBytes
 	a.Out.Say("warning: nothing can be copied: %s has %s free, and a backup leaves %s free", a.to, sizeText(free), sizeText(reserve))
 	if free > policy.SmallReserve {
-		smaller := policy.Policy{Name: p.Name, Rule: policy.Rule{KeepFree: reserve}}
-		a.Out.Say("free some space there, or run: %s", smaller.SmallReserveCommand())
+		a.Out.Say("free some space there, or run: signalbox folders update %s --to %s --keep-free %dMiB", cli.ShellQuote(a.from.String()),
+			cli.ShellQuote(a.to.String()), policy.SmallReserve>>20)
 	}
 	return true
 }

@@ -64,7 +64,7 @@ func (r *policyFlags) addForBackups(cmd *cobra.Command, opts *cli.Options) {
 	f := cmd.Flags()
 	r.given, r.options = f.Changed, opts
 	f.StringVar(&r.refreshLimit, "refresh-limit", "", "ask for approval when more of the files are removed or replaced, from 1% to 100% (default 30%)")
-	f.StringArrayVar(&r.ignore, "ignore", nil, "also ignore files inside folders by this gitignore pattern; repeatable; '' empties the list, which starts with system litter")
+	f.StringArrayVar(&r.ignore, "ignore", nil, "also ignore files by this gitignore pattern; repeatable; '' empties the list, which starts with system litter")
 	f.StringVar(&r.ignoreFile, "ignore-file", "", "also ignore files by the patterns in this gitignore file; - is stdin")
 	f.StringVar(&r.keepVersions, "keep-versions", "", "how long to keep replaced files, such as 90d or forever; thin keeps all for 2 days, daily ones for 3 months, then monthly ones (default thin)")
 	f.StringVar(&r.keepDeleted, "keep-deleted", "", "how long to keep the last version of a deleted file, such as 365d (default forever)")

@@ -38,6 +38,11 @@ const backupPathHelp = `
 PATH is a backed-up directory or something in it, also as MACHINE:PATH; then the server is asked. Or it is the copy on a disk of this
 machine, which needs no server, daemon or configuration.`
 
+const wholeBackupHelp = `
+
+PATH is a whole backed-up directory, also as MACHINE:PATH; then the server is asked. Or it is its copy on a disk of this machine, which
+needs no server, daemon or configuration.`
+
 const snapshotsPath = "/archive/snapshots"
 
 const asOfHelp = "a date or yesterday, which means its end; a local or ISO 8601 time; or a duration back from now, such as 3d"

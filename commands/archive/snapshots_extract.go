@@ -108,7 +108,8 @@ func (x *extraction) fromCopy(ctx context.Context, b *backupPath, inside []strin
 		if err != nil {
 			return (&backupPath{typed: filepath.Join(b.typed, name)}).explain(err)
 		} else if len(found) > 1 {
-			return fault.New(fault.Conflict, "many files were replaced or removed at once, so choose a side: --as-of %s is before that, and --as-of %s is the newest",
+			return fault.New(fault.Conflict, "many files were replaced or removed at once, so choose a side: --as-of %s is before that, and --as-of %s is the newest; "+
+				"`signalbox snapshots list PATH` shows any between them",
 				found[0].AsOf.Local().Format(time.RFC3339Nano), found[1].AsOf.Local().Format(time.RFC3339Nano))
 		}
 		selection, err := h.Select(found[0])
@@ -139,7 +140,7 @@ func (x *extraction) fromServer(ctx context.Context, b *backupPath, inside []str
 			return err
 		}
 		x.Warn(page.Warnings)
-		version := shape.SnapshotDownload{Path: page.File.FullPath, Daemon: shape.UUID(page.DaemonID), AsOf: x.asOf}
+		version := shape.SnapshotDownload{Path: page.FullPath(page.Path), Daemon: shape.UUID(page.DaemonID), AsOf: x.asOf}
 		selection, err := remoteBackup(x.Client(), version).Selection(ctx)
 		if err != nil {
 			return err
@@ -207,7 +208,7 @@ func (x *extraction) extract(ctx context.Context, parts []extractPart) error {
 	damage := ""
 	for _, p := range parts {
 		if damage = cmp.Or(damage, p.Damage); p.Unread > 0 {
-			x.Out.Say("warning: that backup could not read %s; it has their earlier versions, if any", human.Count(p.Unread, "path"))
+			x.Out.Say("warning: that run could not read or store %s; it has their earlier versions, if any", human.Count(p.Unread, "path"))
 		}
 		progress.total.Add(uint64(p.Bytes))
 		o := snapshot.RestoreOptions{Tree: p.State.Tree, Attrs: p.State.Attrs, AddOnly: true}

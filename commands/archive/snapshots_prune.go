@@ -37,7 +37,7 @@ func newSnapshotsPruneCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "prune PATH",
 		Short: "Remove the snapshots that a backup no longer keeps",
-		Long: `Remove the snapshots that a backup no longer keeps, as its daemon does once a day. This needs no free space.` + backupPathHelp + `
+		Long: `Remove the snapshots that a backup no longer keeps, as its daemon does once a day. This needs no free space.` + wholeBackupHelp + `
 
 --keep-versions and --keep-deleted take the place of the backup's settings for this once, and you are asked first. The newest snapshot
 and those of evictions stay, and nothing expires while a large change waits for approval.`,

@@ -25,7 +25,7 @@ func showSnapshots(o *cli.Options, page *shape.SnapshotPage) error {
 			notes = append(notes, "pinned")
 		}
 		if s.Unread > 0 {
-			notes = append(notes, human.Count(s.Unread, "unreadable path"))
+			notes = append(notes, human.Count(s.Unread, "path")+" not backed up")
 		}
 		row := append([]string{o.Out.Exact(s.AsOf), fmt.Sprint(s.Files), sizeText(s.Bytes)}, counts...)
 		rows = append(rows, append(row, strings.Join(notes, ", ")))
@@ -43,7 +43,7 @@ func showDirectory(o *cli.Options, page *shape.SnapshotFilePage) error {
 		}
 		rows = append(rows, []string{fileSize(f), modified(o, f), name})
 	}
-	summary := human.Plural(page.Total, "entry", "entries") + " as of " + o.Out.Exact(page.Snapshot.AsOf)
+	summary := human.Plural(page.Total, "entry", "entries") + " as of " + o.Out.Exact(optional.Value(page.Snapshot).AsOf)
 	return showBackupList(o, []string{"SIZE", "MODIFIED", "NAME"}, rows, summary, page.BackupPlace, page.NextCursor)
 }
 
@@ -56,11 +56,13 @@ func showDifference(o *cli.Options, page *shape.SnapshotFilePage) error {
 		}
 		rows = append(rows, []string{optional.Value(f.Change), fileSize(f), name})
 	}
-	since := "before the first snapshot"
+	summary := human.Count(page.Total, "change") + " from before the first snapshot"
 	if page.Since != nil {
-		since = o.Out.Exact(page.Since.AsOf)
+		summary = human.Count(page.Total, "change") + " from " + o.Out.Exact(page.Since.AsOf)
 	}
-	summary := fmt.Sprintf("%s from %s to %s", human.Count(page.Total, "change"), since, o.Out.Exact(page.Snapshot.AsOf))
+	if page.Snapshot != nil {
+		summary += " to " + o.Out.Exact(page.Snapshot.AsOf)
+	}
 	return showBackupList(o, []string{"CHANGE", "SIZE", "PATH"}, rows, summary, page.BackupPlace, page.NextCursor)
 }
 

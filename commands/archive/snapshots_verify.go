@@ -26,7 +26,7 @@ func newSnapshotsVerifyCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify PATH",
 		Short: "Read every version from the backup's disk, and check its hash",
-		Long: `Read every version of a backup from its disk, and check its hash. The exit code is 1 if something is damaged.` + backupPathHelp + `
+		Long: `Read every version of a backup from its disk, and check its hash. The exit code is 1 if something is damaged.` + wholeBackupHelp + `
 
 Through the server this is a scrub at each destination, which also repairs what it can. A copy on this machine is only read.`,
 		Example: `  signalbox snapshots verify /mnt/backup/desk/Documents

@@ -108,6 +108,9 @@ func (run *restoreRun) restore(ctx context.Context, o *cli.Options, c *cli.Clien
 	if all.Files() == 0 {
 		run.explainUnchanged(ctx, o, c, body, &r.V)
 	}
+	if body.AsOf != "" && !body.Delete && !body.Beside && all.Files() > 1 {
+		o.Out.Say("files that were created since then stay; for the exact state, as a git repository needs it, add --delete")
+	}
 	if run.dryRun || all.Files()+all.Touched == 0 {
 		return o.Print(cli.Doc("restore", r), nil)
 	}
@@ -236,7 +239,7 @@ func (run *restoreRun) explainUnchanged(ctx context.Context, o *cli.Options, c *
 	}
 	o.Out.Say("%s already equals %s, so there is no file to restore", path, backup)
 	var page shape.VersionPage
-	err := patiently(c).Get(ctx, "/archive/versions", bind.Values(shape.VersionsQuery{Path: body.Path, Daemon: shape.UUID(r.Parts[0].From.DaemonID)}), &page)
+	err := patiently(c).Get(ctx, "/archive/versions", bind.Values(shape.VersionsQuery{Path: body.Path, Daemon: body.From}), &page)
 	var until time.Time
 	for _, v := range page.Items {
 		if t := v.Until.Std(); t.After(until) && t.Before(r.Parts[0].AsOf.Std()) {

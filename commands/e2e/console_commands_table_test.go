@@ -76,7 +76,6 @@ var pageCommands = []pageCommand{
 	{words: "jobs preview show", prints: `PATH`},
 	{words: "apikeys setups", prints: `MAKER`},
 	{words: "users setups", prints: `MAKER`},
-	{words: "versions list", mayEndWith: `no known backup has`},
 	{words: "roomagents policy", prints: `addressable by`},
 	{words: "copies show", printsTitle: true, mayEndWith: copiesAreFew},
 

@@ -26,7 +26,10 @@ func TestAMonthOfFoldersMeetsNoPolicyOrJob(t *testing.T) {
 		return out
 	}
 	second := onAnotherDevice(t, r.server.dir)
-	plainly("signalbox folders add Photos --separate-disks --to "+second, "is being backed up")
+	r.write("Photos/.cache/thumbnail.tmp1", "kept out from the start")
+	r.write("Photos/2024/raw/a.tmp2", "kept out before the second destination")
+	plainly("signalbox folders update Photos --ignore 2024/raw")
+	plainly("signalbox folders add Photos --ignore .cache/ --separate-disks --to "+second, "is being backed up")
 	plainly("signalbox folders update Photos --ignore '*.tmp' --keep-free 64MiB", r.usb+" is changed", second+" is changed")
 	plainly("signalbox folders update Photos --keep-versions 30d", "--yes")
 	plainly("signalbox folders update Photos --keep-versions 30d --yes --to "+second, "is changed")
@@ -34,8 +37,11 @@ func TestAMonthOfFoldersMeetsNoPolicyOrJob(t *testing.T) {
 		r.write(fmt.Sprint("Photos/2026/", i), fmt.Sprint(i))
 	}
 	r.write("Photos/2026/a.tmp", "litter")
+	r.write("Photos/top.tmp", "litter")
 	plainly("signalbox folders run", "safe")
-	plainly("find "+r.usb+" "+second+" -name '*.tmp' | wc -l", "0")
+	if found := r.says("find " + r.usb + " " + second + " -name '*.tmp*' -not -path '*/.archive-control/*'; find " + second + " -name '*.tmp?'"); found != "" {
+		t.Errorf("the copies have %s", found)
+	}
 
 	r.write("Photos/loose.jpg", "edited")
 	restored := plainly("signalbox versions restore ~/Photos/loose.jpg --yes --watch", "completed")

@@ -160,10 +160,13 @@ func TestOneCommandRecoversAMachineFromItsBackupDisk(t *testing.T) {
 	r.server.start()
 
 	r.write("Mail/drafts", "written before the recovery")
+	r.write("Mail/inbox", "an installer's default")
 	r.says("signalbox folders recover --machine desk", "--from")
 	recovery := "signalbox folders recover --machine desk --separate-disks --from " + r.usb
 	r.says(recovery, "desk:"+r.home+"/Notes", "--yes")
-	r.says("test ! -e Notes && "+recovery+" --yes", "2 directories are back")
+	r.says("test ! -e Notes && "+recovery+" --yes", "1 directory is back", "1 file is there already", "--existing")
+	r.has("Mail/inbox", "an installer's default")
+	r.says(recovery+" --yes --existing replace", "2 directories are back")
 	r.has("Mail/inbox", "mail")
 	r.has("Mail/drafts", "written before the recovery")
 	r.matches(old+"/Notes", "Notes")
@@ -172,6 +175,9 @@ func TestOneCommandRecoversAMachineFromItsBackupDisk(t *testing.T) {
 	if after := r.inodes(r.usb); after != before {
 		t.Errorf("the copies were written again:\n%s\nare now\n%s", before, after)
 	}
+	r.write("Notes/notes", "edited after its recovery")
+	r.says(recovery+" --yes --existing replace", "2 directories are back")
+	r.has("Notes/notes", "edited after its recovery")
 }
 
 // TestANewHostNameOrMountPointOrphansNoBackup has a machine that joined as desk, which its host is no longer called.

@@ -16,6 +16,7 @@ import (
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/policy"
 	"signalbox/appliance/archive/control/registry"
+	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/refusal"
@@ -101,21 +102,24 @@ func (a *API) addFolder(c *call, body deferred[shape.NewFolder]) (out shape.Fold
 	if err := cmp.Or(policy.CheckMaxAway(maxAway), a.Archive.Policies.CheckBackup(c.Context(), b)); err != nil {
 		return out, err
 	}
-	if in.MaxAwaySeconds == nil {
-		return a.setUpFolder(c, b, nil)
+	if _, err := folder.ParseIgnore(in.Ignore); err != nil {
+		return out, fault.Field("ignore", "%v", err)
 	}
-	return a.setUpFolderWithMaxAway(c, b, maxAway)
+	if in.MaxAwaySeconds == nil {
+		return a.setUpFolder(c, b, in.Ignore, nil)
+	}
+	return a.setUpFolderWithMaxAway(c, b, in.Ignore, maxAway)
 }
 
 // setUpFolderWithMaxAway changes an existing backup first, because its destination is most likely away just now.
-func (a *API) setUpFolderWithMaxAway(c *call, b backups.Directories, maxAway time.Duration) (out shape.FolderSetup, err error) {
+func (a *API) setUpFolderWithMaxAway(c *call, b backups.Directories, ignore []string, maxAway time.Duration) (out shape.FolderSetup, err error) {
 	ctx := a.auditedPolicy(c, "update", map[string]any{"to": b.To.String(), "max_away_seconds": int64(maxAway / time.Second)})
 	existing, err := a.Archive.Policies.FindBackup(ctx, b)
 	if err == nil && existing != nil {
 		err = a.Archive.Policies.SetMaxAway(ctx, b.To, maxAway)
 	}
 	if err == nil {
-		out, err = a.setUpFolder(c, b, existing)
+		out, err = a.setUpFolder(c, b, ignore, existing)
 	}
 	switch {
 	case err != nil:
@@ -128,7 +132,7 @@ func (a *API) setUpFolderWithMaxAway(c *call, b backups.Directories, maxAway tim
 }
 
 // setUpFolder does without the destination's disk if changed, which may be nil, is the backup between the present daemons.
-func (a *API) setUpFolder(c *call, b backups.Directories, changed *policy.Policy) (out shape.FolderSetup, err error) {
+func (a *API) setUpFolder(c *call, b backups.Directories, ignore []string, changed *policy.Policy) (out shape.FolderSetup, err error) {
 	daemons, err := a.Archive.Daemons.Daemons(c.Context())
 	if err != nil {
 		return out, err
@@ -169,7 +173,7 @@ func (a *API) setUpFolder(c *call, b backups.Directories, changed *policy.Policy
 		return out, err
 	}
 	ctx := a.auditedPolicy(c, "create", map[string]any{"from": b.From.String(), "to": b.To.String(), "separate_disks": b.SeparateDisks})
-	id, err := a.Archive.Policies.SaveBackup(ctx, b, source.ID, on, c.who.ID)
+	id, err := a.Archive.Policies.SaveBackup(ctx, b, source.ID, on, ignore, c.who.ID)
 	out.Stage, out.ID = shape.SetupDone, new(id.String())
 	return out, err
 }

@@ -68,11 +68,17 @@ func askBackup[P any](a *API, c *call, in shape.BackupQuery, asOf shape.Timestam
 	}
 	q := in.Message()
 	q.Limit = uint64(a.pageLimit(int64(q.Limit)))
-	r, err := l.Query(c.Context(), q)
+	var r *pb.BackupResponse
+	var warnings []string
+	if topic := q.GetTopic(); topic == pb.BackupTopic_BACKUP_TOPIC_SEARCH || topic == pb.BackupTopic_BACKUP_TOPIC_VERSIONS {
+		r, warnings, err = l.QueryAll(c.Context(), q)
+	} else {
+		r, err = l.Query(c.Context(), q)
+	}
 	if err != nil {
 		return out, err
 	}
-	place := shape.BackupPlace{Directory: l.Directory, DaemonID: l.Daemon.ID.String(), Holder: l.Holder}
+	place := shape.BackupPlace{Directory: l.Directory, DaemonID: l.Daemon.ID.String(), Holder: l.Holder, Warnings: warnings}
 	for _, why := range l.Unasked {
 		place.Warnings = append(place.Warnings, "a backup that may be newer is left out: "+why)
 	}

@@ -836,8 +836,10 @@ type BackupScope struct {
 	Replicated []string `protobuf:"bytes,4,rep,name=replicated,proto3" json:"replicated,omitempty"`
 	// The root may have torrents, which are left out.
 	BesideTorrents bool `protobuf:"varint,5,opt,name=beside_torrents,json=besideTorrents,proto3" json:"beside_torrents,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The patterns of ignore apply below the root instead.
+	IgnoreFromTop bool `protobuf:"varint,6,opt,name=ignore_from_top,json=ignoreFromTop,proto3" json:"ignore_from_top,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BackupScope) Reset() {
@@ -901,6 +903,13 @@ func (x *BackupScope) GetReplicated() []string {
 func (x *BackupScope) GetBesideTorrents() bool {
 	if x != nil {
 		return x.BesideTorrents
+	}
+	return false
+}
+
+func (x *BackupScope) GetIgnoreFromTop() bool {
+	if x != nil {
+		return x.IgnoreFromTop
 	}
 	return false
 }
@@ -2946,7 +2955,7 @@ const file_archive_control_v1_backup_proto_rawDesc = "" +
 	"\x04data\x18\x16 \x01(\fR\x04data\x12%\n" +
 	"\x0ebefore_failure\x18\x1e \x01(\tR\rbeforeFailure\x125\n" +
 	"\x04kept\x18\x1f \x01(\v2!.archive_control.v1.HistoryReportR\x04keptJ\x06\b\x84\a\x10\xe8\a\"\x13\n" +
-	"\tRunBeforeJ\x06\b\x84\a\x10\xe8\a\"\xa8\x01\n" +
+	"\tRunBeforeJ\x06\b\x84\a\x10\xe8\a\"\xd0\x01\n" +
 	"\vBackupScope\x12\x14\n" +
 	"\x05paths\x18\x01 \x03(\tR\x05paths\x12\x1a\n" +
 	"\bexcludes\x18\x02 \x03(\tR\bexcludes\x12\x16\n" +
@@ -2954,7 +2963,8 @@ const file_archive_control_v1_backup_proto_rawDesc = "" +
 	"\n" +
 	"replicated\x18\x04 \x03(\tR\n" +
 	"replicated\x12'\n" +
-	"\x0fbeside_torrents\x18\x05 \x01(\bR\x0ebesideTorrentsJ\x06\b\x84\a\x10\xe8\a\"e\n" +
+	"\x0fbeside_torrents\x18\x05 \x01(\bR\x0ebesideTorrents\x12&\n" +
+	"\x0fignore_from_top\x18\x06 \x01(\bR\rignoreFromTopJ\x06\b\x84\a\x10\xe8\a\"e\n" +
 	"\fBackupSource\x12\x16\n" +
 	"\x06daemon\x18\x01 \x01(\tR\x06daemon\x12\x17\n" +
 	"\aroot_id\x18\x02 \x01(\tR\x06rootId\x12\x1c\n" +

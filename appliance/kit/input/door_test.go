@@ -30,7 +30,7 @@ var ownReaders = map[string][]string{
 	"asks only whether a variable of Go's runtime is set": {"appliance/kit/heap:Tighten"},
 	"keeps what older versions stored working":            {"appliance/agent/schedule:zone"},
 	"hands PATH on to the programs it starts":             {"transport/rsync:environment"},
-	"carries files byte for byte":                         {"appliance/ops/recovery:unpack", "appliance/ops/recovery/rebuild:contentOf"},
+	"carries files byte for byte":                         {"appliance/ops/recovery:unpack", "appliance/daemonhost:rewrite", "appliance/ops/recovery/rebuild:contentOf"},
 	"git or Syncthing reads these files as bytes":         {"commands/archive:readIgnoreFile", "commands/archive:ignoreIn"},
 	"copies files into a release":                         {"commands/release/image:newImage", "commands/release/notices:write"},
 	"a protocol fixes the bytes": {"appliance/kit/rawjson", "transport/agentconn", "transport/agentwire", "transport/sim/roomclient", "transport/brokerread",
@@ -38,7 +38,7 @@ var ownReaders = map[string][]string{
 		"transport/chat/matrix:exchange", "commands/admin:refuseOwnFile"},
 	"reads what Signalbox or the kernel wrote": {"appliance/archive/snapshot/stamp:Load", "appliance/archive/files/beneath:NewWatch",
 		"store", "appliance/archive:IsRestoredDir", "appliance/archive/backend/plain", "appliance/daemonhost:readKnown",
-		"appliance/daemonhost:readMeasurements", "appliance/archive/control/backups:explain",
+		"appliance/daemonhost:readMeasurements", "appliance/archive/control/backups:errNotThen", "appliance/archive/snapshot/history:read",
 		"appliance/ops/recovery/litestream:ReadState", "appliance/ops/backup:Restores", "appliance/ops/recovery/rebuild:newRestore",
 		"appliance/server:readStamp", "commands/cli:ReadAddress", "commands/cli:Prose", "commands/admin:take", "appliance/ops/backup:List", "transport/console:phrases",
 		"appliance/agent/task/eventblock:expand", "appliance/ops/backup:Find", "appliance/ops/backup:ReadChecksums",
@@ -47,7 +47,7 @@ var ownReaders = map[string][]string{
 		"appliance/ops/backup/offsite:readState", "appliance/archive/files/versions:readState",
 		"appliance/ops/backup/offsite:Get", "appliance/archive/files/beneath:readMountTable",
 		"appliance/ops/pruning:Open", "appliance/ops/pruning:selectDate", "appliance/daemonhost:loadDate", "transport/roomrunner:readProcess",
-		"commands/archive:renewCA", "commands/archive:enableUnit", "appliance/archive/snapshot/migrate:decodeState"},
+		"commands/archive:renewCA", "commands/archive:findVoucher", "commands/archive:enableUnit", "appliance/archive/snapshot/migrate:decodeState"},
 }
 
 func TestNothingReadsInputByItself(t *testing.T) {

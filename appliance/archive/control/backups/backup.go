@@ -29,9 +29,10 @@ type Policy struct {
 	Paused   bool
 	Source   uuid.UUID
 	// Directories is set for a policy of `folders add`, whose two roots hold nothing else.
-	Directories *Directories
-	Selection   batch.Selection
-	Ignore      []string
+	Directories   *Directories
+	Selection     batch.Selection
+	Ignore        []string
+	IgnoreFromTop bool
 
 	Every        time.Duration
 	MaxUnchecked time.Duration // after which the last scan is too old
@@ -298,7 +299,7 @@ func (s *Service) Keep(tx *store.Tx, policyNo int64, pairs []Pair) error {
 
 // scopeOf is the part of a root that a policy selects. Its patterns begin with the ID of a root, or exclude a name.
 func scopeOf(p *Policy, root string) *pb.BackupScope {
-	scope := &pb.BackupScope{Ignore: p.Ignore, BesideTorrents: p.Directories == nil}
+	scope := &pb.BackupScope{Ignore: p.Ignore, IgnoreFromTop: p.IgnoreFromTop, BesideTorrents: p.Directories == nil}
 	below := func(pattern string) (rest string, fits bool) {
 		first, rest, _ := strings.Cut(strings.TrimRight(pattern, "/"), "/")
 		if rest == "" {

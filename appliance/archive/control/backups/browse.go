@@ -2,7 +2,9 @@ package backups
 
 import (
 	"context"
+	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -11,13 +13,16 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/human"
 )
 
 // Located is a path in the backup at one destination.
 type Located struct {
-	s    *Service
-	at   response
-	File *pb.SnapshotFile
+	s  *Service
+	at response
+	// others are the remaining destinations that have the path.
+	others []response
+	File   *pb.SnapshotFile
 	// Directory names the top of the backup so that it fits no other.
 	Directory string
 	Daemon    *batch.Machine
@@ -45,9 +50,46 @@ func (s *Service) Locate(ctx context.Context, typed string, holder uuid.UUID, as
 		return nil, errSeveral(typed, names)
 	}
 	at := best(copies[names[0]], !asOf.IsZero())
-	l := &Located{s: s, at: at, File: at.GetFile(), Directory: at.fullPath(""), Daemon: at.daemon, Holder: at.origin().Holder, Unasked: f.unasked}
+	l := &Located{s: s, Directory: at.fullPath(""), Unasked: f.unasked}
 	_, l.Ambiguity = choose(names[0], copies[names[0]], !asOf.IsZero())
+	l.others = slices.DeleteFunc(copies[names[0]], func(r response) bool { return r.place == at.place })
+	l.use(at)
 	return l, nil
+}
+
+func (l *Located) use(at response) {
+	l.at, l.File, l.Daemon, l.Holder = at, at.GetFile(), at.daemon, at.origin().Holder
+}
+
+// QueryAll asks every destination, since each has a history of its own. The one that lists most responds, and warnings name those that
+// list something else.
+func (l *Located) QueryAll(ctx context.Context, q *pb.BackupQuery) (most *pb.BackupResponse, warnings []string, err error) {
+	if most, err = l.Query(ctx, q); err != nil {
+		return nil, nil, err
+	}
+	all := []response{{l.at.held, most}}
+	holders := []string{l.Holder}
+	for _, other := range l.others {
+		q.Path = other.GetFile().GetPath()
+		r, err := l.s.query(ctx, other.place, q)
+		if err != nil {
+			l.Unasked = append(l.Unasked, fault.Message(err))
+			continue
+		}
+		if all, holders = append(all, response{other.held, r}), append(holders, other.origin().Holder); r.GetTotal() > most.GetTotal() {
+			most = r
+			l.use(other)
+		}
+	}
+	for i, r := range all {
+		isNew := func(f *pb.SnapshotFile) bool {
+			return !slices.ContainsFunc(most.GetFiles(), func(m *pb.SnapshotFile) bool { return m.GetPath() == f.GetPath() && m.GetSha256() == f.GetSha256() })
+		}
+		if slices.ContainsFunc(r.GetFiles(), isNew) {
+			warnings = append(warnings, fmt.Sprintf("%s has others; `--from %s` lists them", holders[i], human.ShellWord(holders[i])))
+		}
+	}
+	return most, warnings, nil
 }
 
 // Query asks about the path.

@@ -65,6 +65,8 @@ func (p *Progress) noteLargeChange(rows []Snapshot, pinned int64, limit int) {
 }
 
 func (j *judge) largeChange() {
+	// The next step is harmless whoever has made the change.
+	look := "signalbox snapshots diff " + human.ShellWord(j.Source()) + " --since " + Moment(j.Pinned.At)
 	switch steps := j.lastPinned().Changes; {
 	case j.Newest.Pinned == 0:
 	case j.approvedSnapshot(j.all) != 0:
@@ -77,11 +79,13 @@ func (j *judge) largeChange() {
 		for _, s := range steps {
 			each = append(each, fmt.Sprintf("%d of %d after %s", s.Lost, s.Of, Moment(s.After)))
 		}
-		j.add(AtRisk, Held, j.policyCommand("approve"), "many files were replaced or removed in several steps, and an approval covers them all: %s; "+
-			"to undo damage, restore as of the TIME of the first step that is not yours", strings.Join(each, ", "))
+		j.add(AtRisk, Held, look, "many files were replaced or removed in several steps, and an approval covers them all: %s; "+
+			"to undo damage, restore as of the TIME of the first step that is not yours; if all are yours, run `%s`", strings.Join(each, ", "),
+			j.policyCommand("approve"))
 	default:
-		j.add(AtRisk, Held, j.policyCommand("approve"), "many files were replaced or removed, and that waits for your approval; the copy stays as of %s, "+
-			"with %s, and the snapshot of %s has %s", Moment(j.Pinned.At), human.Count(j.Pinned.Files, "file"), Moment(j.Newest.At), human.Count(j.Newest.Files, "file"))
+		j.add(AtRisk, Held, look, "many files were replaced or removed, and that waits for your approval; the copy stays as of %s, "+
+			"with %s, and the snapshot of %s has %s; if that was you, run `%s`", Moment(j.Pinned.At), human.Count(j.Pinned.Files, "file"),
+			Moment(j.Newest.At), human.Count(j.Newest.Files, "file"), j.policyCommand("approve"))
 	}
 }
 

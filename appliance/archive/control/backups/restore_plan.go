@@ -91,7 +91,8 @@ func choose(name string, copies []response, isEarlier bool) (response, error) {
 		if both := r.GetSnapshots(); len(both) > 1 {
 			before, after := snapshotOf(both[0]), snapshotOf(both[1])
 			return r, fault.New(fault.Conflict, "many files of the directory were replaced or removed, so say which state of %s you want: "+
-				"--as-of %s is before that (%s), and --as-of %s is the newest (%s)", name, Moment(before.At), human.Count(before.Files, "file"),
+				"--as-of %s is before that (%s), and --as-of %s is the newest (%s); `signalbox snapshots list PATH` shows any between them",
+				name, Moment(before.At), human.Count(before.Files, "file"),
 				Moment(after.At), human.Count(after.Files, "file")).At("as_of").With("pinned", Moment(before.At)).With("newest", Moment(after.At))
 		}
 	}

@@ -48,6 +48,8 @@ func (b *Backup) addCommand() string {
 func (j *judge) stopped() {
 	d := j.Policy.Directories
 	switch {
+	case !j.Policy.Enabled && d != nil:
+		j.add(AtRisk, "", "", "the backup is turned off; to finish a recovery, run `%s`, and otherwise `%s`", d.From.RecoverCommand(), j.policyCommand("enable"))
 	case !j.Policy.Enabled:
 		j.add(AtRisk, "", j.policyCommand("enable"), "the backup is turned off")
 	case j.From.No == 0 && d != nil:
@@ -133,7 +135,7 @@ func (j *judge) advice() (list []string) {
 		return nil
 	}
 	if about := d.From.String() + ": "; j.isUnmarked {
-		list = append(list, about+"if it has the right files, run on "+d.From.Machine+": "+d.From.AcceptCommand())
+		list = append(list, about+"if it has the right files, run on "+d.From.Machine+": "+d.From.AcceptCommand(), about+d.From.IfDeleted())
 	} else if j.From.Away.Disk {
 		list = append(list, about+"if its disk is not mounted, mount it, and the backup continues", about+d.From.IfDeleted(), about+d.From.IfMoved(d.To.String()))
 	}
@@ -148,12 +150,18 @@ func (j *judge) advice() (list []string) {
 	}
 	list = append(list, j.awayAdvice(d)...)
 	for _, end := range []struct {
-		machine string
-		daemon  *batch.Machine
-	}{{d.From.Machine, j.From}, {d.To.Machine, j.To}} {
+		dir    archive.Directory
+		daemon *batch.Machine
+		flag   string
+	}{{d.From, j.From, "--folder"}, {d.To, j.To, "--destination"}} {
 		if end.daemon.Online && j.lineTo(end.daemon) == nil { // it counts as online until the threshold, also after the server's start
-			list = append(list, "if the daemons on "+end.machine+" have stopped, as after a restart without systemd, run there: "+d.AddCommand())
+			list = append(list, "if Signalbox has stopped on "+end.dir.Machine+", as after a restart without systemd, run there: "+
+				"signalbox daemon join "+end.flag+" "+human.ShellWord(end.dir.Path))
+			break
 		}
+	}
+	if j.From.No != 0 && j.lineTo(j.From) == nil && !j.From.Away.Disk {
+		list = append(list, "if "+d.From.Machine+" was replaced or reinstalled, run: signalbox folders recover "+d.From.Machine+":")
 	}
 	return slices.Compact(list)
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/google/uuid"
 
@@ -31,7 +32,7 @@ func (s *Service) wholeBackups(ctx context.Context, typed string, holder uuid.UU
 	}
 	found, err := matching(slices.Concat(c.stored, c.absent), typed)
 	for _, h := range found {
-		if h.path != "" && path.IsAbs(typed) {
+		if h.path != "" && strings.HasSuffix(path.Clean(typed), path.Join("/", h.source.GetDirectory(), h.path)) {
 			return nil, nil, fault.Field("path", "must be a whole backed-up directory, such as %s", archive.Clip(h.fullPath(""), 300))
 		} else if h.path != "" {
 			continue

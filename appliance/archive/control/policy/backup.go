@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/archive/control/backups"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
@@ -34,6 +35,9 @@ func (r *Rule) inheritBackup(old *Rule) error {
 	if r.Backup != nil || old.Backup == nil {
 		return nil
 	}
+	// Patterns that a user wrote for each folder must not begin to leave out more.
+	isOwn := func(pattern string) bool { return !slices.Contains(folder.LitterPatterns(), pattern) }
+	r.IgnoreFromTop = old.IgnoreFromTop || !slices.ContainsFunc(old.Ignore, isOwn)
 	const fixed = "cannot be changed in a backup that `folders add` has made; "
 	switch r.Backup = old.Backup; {
 	case r.Source != old.Source:
@@ -107,8 +111,9 @@ func (s *Service) BackupDisks(ctx context.Context, b *backups.Directories, sourc
 }
 
 // SaveBackup creates and enables the policy of a backup. One that exists keeps its settings, and follows daemons that were replaced.
-// A new one lets its destination be away for as long as the others there do, and keeps as much free there.
-func (s *Service) SaveBackup(ctx context.Context, b backups.Directories, source uuid.UUID, target Place, by string) (id uuid.UUID, err error) {
+// A new one leaves out some patterns, and what the directory's other backups do. It lets its destination be away for as long as the
+// others there do, and keeps as much free there.
+func (s *Service) SaveBackup(ctx context.Context, b backups.Directories, source uuid.UUID, target Place, ignore []string, by string) (id uuid.UUID, err error) {
 	on := []Place{target}
 	err = s.update(ctx, func(tx *store.Tx, w *world) (err error) {
 		if err := s.followMoves(ctx, tx, w, b, source, target.Daemon); err != nil {
@@ -119,7 +124,12 @@ func (s *Service) SaveBackup(ctx context.Context, b backups.Directories, source 
 		}
 		p := w.backup(b)
 		r := Rule{Selection: batch.Selection{All: true, Exclude: []string{ownFiles(&b)}}, Copies: 2, Refresh: true, MaxAway: w.maxAway(b.To),
-			KeepFree: w.largestReserve(b.To)}
+			KeepFree: w.largestReserve(b.To), Ignore: folder.LitterPatterns(), IgnoreFromTop: true}
+		if i := slices.IndexFunc(w.policies, func(p *Policy) bool { return p.Rule.Backup != nil && p.Rule.Backup.From == b.From }); i >= 0 {
+			other := w.policies[i].Rule
+			r.Selection, r.Ignore, r.IgnoreFromTop = other.Selection, other.Ignore, other.IgnoreFromTop
+		}
+		r.Ignore = append([]string{}, slices.Concat(r.Ignore, ignore)...) // nil would stand for the default
 		enabled := p == nil || p.Enabled
 		if p == nil {
 			if p, err = w.newPolicy(tx, w.freeName(b.From.DaemonName()), by); err != nil {

@@ -37,7 +37,7 @@ func ForBackups(tx store.Reader) (map[int64]*backups.Policy, error) {
 		r := &p.Rule
 		all[p.No] = &backups.Policy{No: p.No, ID: p.ID, Name: p.Name, Revision: p.Revision, Enabled: p.Enabled, Paused: allPaused || b.Paused,
 			Source: r.Source, Directories: r.Backup, Selection: r.Selection, Ignore: r.Ignore, Every: r.Every, MaxUnchecked: r.MaxUnchecked(),
-			Hours: r.Hours, KeepFree: r.keepFree(), ChangeLimit: r.RefreshLimit}
+			IgnoreFromTop: r.IgnoreFromTop, Hours: r.Hours, KeepFree: r.keepFree(), ChangeLimit: r.RefreshLimit}
 		if r.Thinning != ThinNew {
 			all[p.No].Retention = new(r.retention())
 		}

@@ -73,6 +73,8 @@ type Rule struct {
 	// KeepVersions is how long a replaced file is kept, and KeepDeleted how long the last version of a deleted one; 0: for ever.
 	KeepVersions time.Duration `json:"keep_versions,omitempty"`
 	KeepDeleted  time.Duration `json:"keep_deleted,omitempty"`
+	// IgnoreFromTop has Ignore apply to the backed-up directory, and not to each folder in it.
+	IgnoreFromTop bool `json:"ignore_from_top,omitempty"`
 	// Thinning applies without KeepVersions. Empty in a new rule: that of the policy so far, or ThinNew if it begins to refresh.
 	Thinning Thinning `json:"thinning,omitempty"`
 	// MaxAway is how long the daemons of On and To may be offline or without their disks before anybody is told.

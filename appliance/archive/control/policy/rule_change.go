@@ -13,7 +13,7 @@ func (r *Rule) mayRemoveMore(old Rule) bool {
 	}
 	old.Hours, old.Every, old.MaxAway, old.KeepFree, old.LeaveStopped = r.Hours, r.Every, r.MaxAway, r.KeepFree, r.LeaveStopped
 	if r.GiveUp == nil { // these only decide what is evicted
-		old.GiveUp, old.Ignore, old.ReviewEvictions = nil, r.Ignore, r.ReviewEvictions
+		old.GiveUp, old.Ignore, old.IgnoreFromTop, old.ReviewEvictions = nil, r.Ignore, r.IgnoreFromTop, r.ReviewEvictions
 	}
 	if keep := r.retention(); keep.Or(old.retention()) == keep {
 		old.KeepVersions, old.KeepDeleted, old.Thinning = r.KeepVersions, r.KeepDeleted, r.Thinning

@@ -17,12 +17,13 @@ type scope struct {
 	paths, excludes [][]string
 	depth           int // of the longest of those patterns
 	ignore          folder.Ignore
+	ignoresFromTop  bool
 	others          map[string]bool // the paths of torrents, and of replicated backups
 }
 
 // parseScope needs no look at the root.
 func parseScope(q *pb.BackupScope) (s *scope, err error) {
-	s = &scope{others: map[string]bool{}}
+	s = &scope{others: map[string]bool{}, ignoresFromTop: q.GetIgnoreFromTop()}
 	split := func(patterns []string) (all [][]string) {
 		for _, p := range patterns {
 			names := archive.Segments(p)
@@ -93,6 +94,9 @@ func (s *scope) isOutside(name string, isDir bool) bool {
 func (s *scope) ignores(name string, isDir bool) bool {
 	if name == archive.DaemonsDir || s.others[name] || s.isOutside(name, isDir) {
 		return true
+	}
+	if s.ignoresFromTop {
+		return s.ignore.Ignores(name, isDir)
 	}
 	if below := folder.Below(name); below != "" {
 		return s.ignore.Ignores(below, isDir)

@@ -25,7 +25,7 @@ func (e *TimeError) Error() string {
 }
 
 // Find returns a typed path as of a time, however its accents are composed. Without a time it is the last that the backup has. Then
-// there are two if a large change has touched the path, and only the user can choose: the pinned snapshot, and the newest.
+// there are two if a large change has touched the path, and only the user can choose: the snapshot before it, and the newest.
 //
 // It fails with snapshot.ErrNoPath if no record has the path, and otherwise with a *TimeError.
 func (h *History) Find(typed string, asOf time.Time) ([]*Found, error) {
@@ -88,13 +88,28 @@ func (h *History) aroundLargeChange(last *Found) ([]*Found, error) {
 		return []*Found{last}, err
 	}
 	after, err := h.in(newest, last.Path)
-	switch {
-	case after == nil || newest.Files == 0:
+	if after == nil || newest.Files == 0 {
 		return []*Found{before}, err
-	case sameContent(before.Entry, after.Entry):
-		return []*Found{after}, nil
 	}
-	return []*Found{before, after}, nil
+	earlier, err := h.in(h.beforeSteps(pinned), last.Path)
+	for _, side := range []*Found{earlier, before} {
+		if side != nil && !sameContent(side.Entry, after.Entry) {
+			return []*Found{side, after}, err
+		}
+	}
+	return []*Found{after}, err
+}
+
+// maxSteps ends the search for the start of a large change in a directory where every run changes many files.
+const maxSteps = 4
+
+// beforeSteps passes the snapshots up to the pinned one that have each lost many files, since damage often spans several runs.
+func (h *History) beforeSteps(pinned *Record) *Record {
+	i, _ := h.index(pinned.Number)
+	for steps := 0; steps < maxSteps && i > 0 && h.Snapshots[i].Lost > snapshot.FewFiles; steps++ {
+		i--
+	}
+	return h.Snapshots[i]
 }
 
 func sameContent(a, b *snapshot.Entry) bool {

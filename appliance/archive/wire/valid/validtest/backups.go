@@ -27,7 +27,8 @@ func retention() *pb.Retention {
 // backupRequests has one of each operation.
 func backupRequests() map[string]*pb.BackupRequest {
 	scope := func() *pb.BackupScope {
-		return &pb.BackupScope{Paths: []string{"20*"}, Excludes: []string{"tmp"}, Ignore: []string{"*.o"}, Replicated: []string{"desk"}, BesideTorrents: true}
+		return &pb.BackupScope{Paths: []string{"20*"}, Excludes: []string{"tmp"}, Ignore: []string{"*.o"}, Replicated: []string{"desk"}, BesideTorrents: true,
+			IgnoreFromTop: true}
 	}
 	origin := func() *pb.BackupOrigin {
 		return &pb.BackupOrigin{RouteId: UUID(4), CallId: UUID(61), StateSha256: Hash(30)}
