@@ -77,3 +77,15 @@ func TestASearchFindsWhatOnlyOneDestinationHas(t *testing.T) {
 	r.areSafe(2)
 	r.says("signalbox snapshots search ~/Photos essay", "1 match")
 }
+
+func TestARestoreOfAnEarlierStateIsNotTakenForAnAttack(t *testing.T) {
+	needs.WholeSuite(t)
+	r := newPhotosRig(t)
+	earlier := regexp.MustCompile(`(?m)^\d{4}-\S+`).FindString(r.says("signalbox snapshots list ~/Photos"))
+	for i := range 20 {
+		r.write(fmt.Sprint("Photos/unwanted/", i), fmt.Sprint(i))
+	}
+	r.areSafe(1)
+	r.says("signalbox versions restore ~/Photos --delete --yes --watch --as-of "+earlier, "20 removed", "completed")
+	r.awaits("signalbox folders run && ls "+r.usb+"/*/Photos/unwanted", "No such file")
+}

@@ -348,7 +348,7 @@ func (s *Service) noteStep(ctx context.Context, was *Restore, i int, report *pb.
 			r.turn(Running)
 		}
 		if isFinal && was.State != Previewing {
-			if err := s.runAfterRestore(tx, p, r.Approve && was.State == Running); err != nil {
+			if err := s.runAfterRestore(tx, p, was.State == Running, r.Approve); err != nil {
 				return err
 			}
 		}
@@ -370,14 +370,15 @@ func (s *Service) noteDamage(tx *store.Tx, o Origin, lost Problem) error {
 }
 
 // runAfterRestore has the restored directory backed up, which also ends a large change that the restore has undone.
-func (s *Service) runAfterRestore(tx *store.Tx, part *Part, approve bool) error {
+func (s *Service) runAfterRestore(tx *store.Tx, part *Part, isRestored, approve bool) error {
 	return s.decide(tx, func(b *Backup, _ []*Backup) error {
 		if b.From.ID != part.To.ID || b.SourceRoot != part.Root {
 			return nil
 		}
 		tx.Hint(func() { s.Retry(b) })
 		return change(tx, b, func(p *Progress) {
-			if p.RestoredTree = ""; approve {
+			// A state that the user has asked for is no attack. A change that waits already may be one, and needs their word.
+			if p.RestoredTree = ""; isRestored && (approve || p.Newest.Pinned == 0) {
 				p.RestoredTree = part.Tree
 			}
 			if p.IsRestored = true; p.Newest.Pinned != 0 {

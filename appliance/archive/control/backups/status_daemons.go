@@ -149,21 +149,30 @@ func (j *judge) advice() (list []string) {
 		return list
 	}
 	list = append(list, j.awayAdvice(d)...)
-	for _, end := range []struct {
-		dir    archive.Directory
-		daemon *batch.Machine
-		flag   string
-	}{{d.From, j.From, "--folder"}, {d.To, j.To, "--destination"}} {
-		if end.daemon.Online && j.lineTo(end.daemon) == nil { // it counts as online until the threshold, also after the server's start
-			list = append(list, "if Signalbox has stopped on "+end.dir.Machine+", as after a restart without systemd, run there: "+
-				"signalbox daemon join "+end.flag+" "+human.ShellWord(end.dir.Path))
-			break
-		}
+	// A daemon counts as online until the threshold, also after the server's start.
+	if j.From.Online && j.lineTo(j.From) == nil {
+		list = append(list, j.restartAdvice(d.From.Machine))
+	}
+	if j.To.Online && j.lineTo(j.To) == nil {
+		list = append(list, j.restartAdvice(d.To.Machine))
 	}
 	if j.From.No != 0 && j.lineTo(j.From) == nil && !j.From.Away.Disk {
 		list = append(list, "if "+d.From.Machine+" was replaced or reinstalled, run: signalbox folders recover "+d.From.Machine+":")
 	}
 	return slices.Compact(list)
+}
+
+// restartAdvice is the same for all backups of a machine, since naming any of its directories starts them all.
+func (j *judge) restartAdvice(machine string) string {
+	text := "if Signalbox has stopped on " + machine + ", as after a restart without systemd, run there: signalbox daemon join "
+	for _, b := range j.all {
+		if d := b.Policy.Directories; d != nil && d.From.Machine == machine {
+			return text + "--folder " + human.ShellWord(d.From.Path)
+		} else if d != nil && d.To.Machine == machine {
+			return text + "--destination " + human.ShellWord(d.To.Path)
+		}
+	}
+	return ""
 }
 
 // awayAdvice is for a destination that is away without leave, or lacks changes. Another disk in its place counts as away too.
