@@ -117,11 +117,11 @@ func (r *folderRecovery) recover(ctx context.Context, named []archive.Directory)
 	}
 	var recovered []shape.Directory
 	for _, d := range directories {
-		if isComplete, err := r.restore(ctx, d); ctx.Err() != nil {
+		if asOf, err := r.restore(ctx, d); ctx.Err() != nil {
 			return ctx.Err()
 		} else if err != nil {
 			r.failures = append(r.failures, d.String()+": "+withHint(err))
-		} else if err := r.resume(ctx, d, isComplete); err != nil {
+		} else if err := r.resume(ctx, d, asOf); err != nil {
 			r.failures = append(r.failures, d.String()+" is back, but not backed up: "+withHint(err))
 		} else {
 			recovered = append(recovered, shape.Directory(d))
@@ -181,7 +181,8 @@ func (r *folderRecovery) find(ctx context.Context, named []archive.Directory) er
 		}
 		for _, from := range copies {
 			pair := backups.Directories{From: archive.Directory(from), To: to}
-			if overlap := pair.CheckBeside(all); overlap != nil && r.wants(pair.From) {
+			wanted := slices.DeleteFunc(slices.Clone(all), func(other backups.Directories) bool { return !r.wants(other.From) })
+			if overlap := pair.CheckBeside(wanted); overlap != nil && r.wants(pair.From) {
 				r.failures = append(r.failures, overlap.Error())
 			} else if !slices.Contains(all, pair) {
 				all = append(all, pair)
@@ -271,7 +272,7 @@ func (r *folderRecovery) serve(ctx context.Context, directories, destinations []
 		}
 		// A backup before the restore would make the new directory the latest snapshot, with only what programs have written there.
 		dir := archive.Directory(d.Directory)
-		if err := r.setEnabled(ctx, dir, false, func(archive.Directory) bool { return true }); err != nil {
+		if err := r.setEnabled(ctx, dir, false, func(shape.Folder) bool { return true }); err != nil {
 			return err
 		}
 		if r.has(dir) {
@@ -316,11 +317,12 @@ func (r *folderRecovery) hasItsRoots(ctx context.Context, d knownDaemon) bool {
 		!slices.ContainsFunc(roots, func(s shape.Storage) bool { return s.Error != nil })
 }
 
-// resume sets up the backups of a directory again. One that could not be reached stays off if it may have newer files, so that it
-// cannot follow a directory that lacks them, and the next recovery takes them from it.
-func (r *folderRecovery) resume(ctx context.Context, d archive.Directory, isComplete bool) error {
-	resumes := func(to archive.Directory) bool {
-		return isComplete || slices.Contains(r.pairs, backups.Directories{From: d, To: to})
+// resume sets up the backups of a directory again. One that could not be reached stays off if it has a later snapshot than the restored
+// one, so that it cannot follow a directory which lacks those files.
+func (r *folderRecovery) resume(ctx context.Context, d archive.Directory, restored time.Time) error {
+	resumes := func(f shape.Folder) bool {
+		return slices.Contains(r.pairs, backups.Directories{From: d, To: archive.Directory(f.To)}) ||
+			f.LastSnapshotAt == nil || f.LastSnapshotAt.Std().Before(restored)
 	}
 	for _, pair := range r.pairs {
 		if r.from, r.to = pair.From, pair.To; pair.From != d {
@@ -337,11 +339,11 @@ func (r *folderRecovery) resume(ctx context.Context, d archive.Directory, isComp
 	return r.setEnabled(ctx, d, true, resumes)
 }
 
-// setEnabled turns the backups of a directory to some destinations on or off.
-func (r *folderRecovery) setEnabled(ctx context.Context, d archive.Directory, on bool, at func(archive.Directory) bool) error {
+// setEnabled turns some backups of a directory on or off.
+func (r *folderRecovery) setEnabled(ctx context.Context, d archive.Directory, on bool, chosen func(shape.Folder) bool) error {
 	rows, err := listFolders(ctx, r.client, false)
 	for _, f := range cli.Values(rows) {
-		if err != nil || f.From != shape.Directory(d) || !at(archive.Directory(f.To)) {
+		if err != nil || f.From != shape.Directory(d) || !chosen(f) {
 			continue
 		}
 		var p shape.ArchivePolicy

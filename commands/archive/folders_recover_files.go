@@ -1,8 +1,10 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"signalbox/appliance/archive"
 	"signalbox/appliance/kit/fault"
@@ -11,51 +13,58 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-// restore brings back the files of one directory, and reports whether no destination can have newer ones.
-func (r *folderRecovery) restore(ctx context.Context, d archive.Directory) (isComplete bool, err error) {
+// restore brings one directory back to a single snapshot, since files of two times would make a state that never was, such as a git
+// repository with an old branch. It returns the time of that snapshot; zero if the directory is being backed up already.
+func (r *folderRecovery) restore(ctx context.Context, d archive.Directory) (asOf time.Time, err error) {
 	active, err := r.activeDestinations(ctx, d)
 	if err != nil {
-		return false, err
+		return asOf, err
+	} else if len(active) > 0 {
+		return asOf, r.offerLater(ctx, d, active)
 	}
-	existing, used := r.existing, ""
-	if len(active) == 0 {
-		first, err := r.restoreFrom(ctx, d, "", existing)
-		if err != nil || len(first.Warnings) == 0 {
-			return err == nil, err
-		}
-		existing, used = "keep", first.Parts[0].From.Name // the other destinations are older, but may have what this one lacks
-	}
-	for _, pair := range r.pairs {
-		if pair.From != d || pair.To.DaemonName() == used || slices.Contains(active, pair.To) {
-			continue
-		}
-		from, err := optionalID(ctx, r.client, KindDaemon, pair.To.DaemonName())
-		if err == nil {
-			_, err = r.restoreFrom(ctx, d, from, existing)
-		}
-		if err != nil {
-			return false, err
-		}
-	}
-	if len(active) > 0 { // its files are newer than their backups
-		_, err = r.restoreFrom(ctx, d, "", "keep")
-	}
-	return false, err
-}
-
-// restoreFrom takes the best destination unless one is given. existing is as the flag.
-func (r *folderRecovery) restoreFrom(ctx context.Context, d archive.Directory, from shape.UUID, existing string) (*shape.Restore, error) {
-	body := shape.NewRestore{Path: d.String(), From: from, AddOnly: existing == "keep"}
+	body := shape.NewRestore{Path: d.String(), AddOnly: r.existing == "keep"}
 	restore, err := r.preview(ctx, &body)
-	if err == nil && restore.V.Sum().Replaced > 0 && existing == "" {
-		if body.AddOnly, err = r.askToKeep(d, &restore.V); body.AddOnly {
+	if err == nil && restore.V.Sum().Replaced > 0 && r.existing == "" {
+		differ := human.Plural(restore.V.Sum().Replaced, "file is there already, and differs", "files are there already, and differ")
+		if body.AddOnly, err = r.askToKeep(d, &restore.V, differ); body.AddOnly {
 			restore, err = r.preview(ctx, &body)
 		}
 	}
-	if err != nil {
-		return nil, err
+	if err == nil {
+		err = r.apply(ctx, d, restore)
 	}
-	return &restore.V, r.apply(ctx, d, restore)
+	if err != nil {
+		return asOf, err
+	}
+	return restore.V.Parts[0].AsOf.Std(), nil
+}
+
+// offerLater is for the destinations that an earlier recovery could not reach. The directory becomes the snapshot of one, or stays.
+func (r *folderRecovery) offerLater(ctx context.Context, d archive.Directory, active []archive.Directory) error {
+	for _, pair := range r.pairs {
+		if pair.From != d || slices.Contains(active, pair.To) {
+			continue
+		}
+		from, err := optionalID(ctx, r.client, KindDaemon, pair.To.DaemonName())
+		if err != nil {
+			return err
+		}
+		restore, err := r.preview(ctx, &shape.NewRestore{Path: d.String(), From: from, Delete: true})
+		if err = cmp.Or(err, restoreFailure(&restore.V)); err != nil {
+			return err
+		}
+		files, keep := restore.V.Sum().Files(), r.existing == "keep"
+		if files > 0 && r.existing == "" {
+			keep, err = r.askToKeep(d, &restore.V, human.Plural(files, "file differs", "files differ"))
+		}
+		if err == nil && files > 0 && !keep {
+			return r.apply(ctx, d, restore)
+		} else if err != nil {
+			return err
+		}
+	}
+	r.Out.Say("%s is being backed up, and stays as it is; `signalbox versions restore PATH` brings back single files", d)
+	return nil
 }
 
 func (r *folderRecovery) apply(ctx context.Context, d archive.Directory, restore cli.Record[shape.Restore]) error {
@@ -108,17 +117,17 @@ func (r *folderRecovery) preview(ctx context.Context, body *shape.NewRestore) (r
 }
 
 // askToKeep is not answered by --yes: the files may be an installer's defaults, or the user's latest work.
-func (r *folderRecovery) askToKeep(d archive.Directory, restore *shape.Restore) (keep bool, err error) {
-	differ := human.Plural(restore.Sum().Replaced, "file is there already, and differs", "files are there already, and differ") +
-		" from the backup of " + r.Out.Exact(restore.Parts[0].AsOf)
+func (r *folderRecovery) askToKeep(d archive.Directory, restore *shape.Restore, differ string) (keep bool, err error) {
+	part := restore.Parts[0]
+	differ += " from the backup of " + r.Out.Exact(part.AsOf) + " at " + part.Holder
 	if !r.Stdio.InIsTerminal {
 		return false, &cli.ExitError{Code: cli.ExitUsage, Msg: differ, Hint: "pass --existing replace or --existing keep; `signalbox versions restore " +
-			cli.ShellQuote(d.String()) + " --from " + cli.ShellQuote(restore.Parts[0].Holder) + " --dry-run --list-files` lists them"}
+			cli.ShellQuote(d.String()) + " --from " + cli.ShellQuote(part.Holder) + " --dry-run --list-files` lists them"}
 	}
-	question := "In " + d.String() + ", " + differ + ". Replace them? They move to .archive-control/restores."
-	for _, change := range restore.Parts[0].Changes {
-		if change.Change == "replaced" {
-			r.Out.Say("  %s", cli.OneLine(change.Path))
+	question := "In " + d.String() + ", " + differ + ". Take the backup's? Yours move to .archive-control/restores."
+	for _, change := range part.Changes {
+		if change.Change == "replaced" || restore.Delete {
+			r.Out.Say("  %s: %s", change.Change, cli.OneLine(change.Path))
 		}
 	}
 	return (&cli.Confirmation{}).Ask(r.Options, question) != nil, nil

@@ -94,7 +94,7 @@ func verifyCopy(ctx context.Context, o *cli.Options, c *history.Copy) ([]shape.B
 	progress := startProgress(o, "verifying")
 	defer progress.stop()
 	progress.total.Store(uint64(records[len(records)-1].Bytes) + history.Size(c.Root, c.Name))
-	damage, err := reader.Verify(ctx, snapshot.Part{Wait: func(_ context.Context, n int) error {
+	damage, err := reader.Verify(ctx, snapshot.Part{PlainCopy: c.Name == "", Wait: func(_ context.Context, n int) error {
 		progress.add(int64(n))
 		return nil
 	}}, records)
@@ -159,6 +159,8 @@ func showVerifications(o *cli.Options, list []shape.BackupVerification, scrubbed
 		for _, v := range list {
 			if name := copyName(v.BackupCopy); v.Failure != nil {
 				o.Out.Text("%s: %s", name, cli.OneLine(*v.Failure))
+			} else if v.Lost == 0 && v.Corrupt > 0 && !scrubbed {
+				o.Out.Text("%s: every version can be extracted, but some files on the disk are corrupt", name)
 			} else if v.Lost == 0 {
 				o.Out.Text("%s: every version is intact", name)
 			} else {

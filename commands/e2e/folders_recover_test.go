@@ -35,7 +35,7 @@ func TestARecoveryTakesTheNewerFilesOfADiskThatComesBackLater(t *testing.T) {
 	plug()
 	r.says("signalbox folders run", "to finish a recovery")
 	r.says("cat "+disk+"/*/Photos/2026/new.jpg", "only on the second disk")
-	r.says(recovery, "1 file is there already")
+	r.says(recovery, "2 files differ")
 	r.says(recovery+" --existing replace", "1 directory is back")
 	r.has("Photos/2026/new.jpg", "only on the second disk")
 	r.has("Photos/loose.jpg", "edited")
@@ -88,4 +88,48 @@ func TestARestoreOfAnEarlierStateIsNotTakenForAnAttack(t *testing.T) {
 	r.areSafe(1)
 	r.says("signalbox versions restore ~/Photos --delete --yes --watch --as-of "+earlier, "20 removed", "completed")
 	r.awaits("signalbox folders run && ls "+r.usb+"/*/Photos/unwanted", "No such file")
+}
+
+func TestARecoveryMixesInNothingFromAnOlderDisk(t *testing.T) {
+	needs.WholeSuite(t)
+	r := newPhotosRig(t)
+	_, unplug, plug := r.withSecondDisk()
+	unplug()
+	r.awaits("mv Photos/2024 Photos/sorted; signalbox folders run; ls "+r.usb+"/*/Photos", "sorted\n")
+	r.says("rm -r Photos; signalbox folders run")
+	recovery := "signalbox folders recover --separate-disks --yes"
+	r.says(recovery, "1 directory is back")
+	plug()
+	r.areSafe(2)
+	r.says(recovery+" --existing replace", "stays as it is")
+	r.says("test ! -e Photos/2024 && echo exact", "exact")
+}
+
+func TestABackupOfTheParentTakesOverAndLeavesOutTheToken(t *testing.T) {
+	needs.WholeSuite(t)
+	r := newPhotosRig(t)
+	r.write("Home/ana/Documents/cv.txt", "first")
+	r.write("Home/ana/signalbox-daemon/desk.Documents/daemon.token", "secret")
+	add := " --separate-disks --to " + r.usb
+	r.says("signalbox folders add Home/ana/Documents"+add+" && signalbox folders run && signalbox folders remove Home/ana/Documents --yes", "no longer backed up")
+	r.write("Home/ana/Documents/cv.txt", "second")
+	r.says("signalbox folders add Home"+add, "is being backed up")
+	r.areSafe(2)
+	if found := r.says("find " + r.usb + " -name daemon.token"); found != "" {
+		t.Errorf("the backup has %s", found)
+	}
+	r.says("signalbox snapshots list ~/Home", "1 snapshot")
+	r.says("rm Home/ana/Documents/cv.txt; signalbox versions restore ~/Home/ana/Documents/cv.txt --yes --watch", "completed")
+	r.has("Home/ana/Documents/cv.txt", "second")
+	r.says("rm -r Home; signalbox folders run; signalbox folders recover --separate-disks --yes", "2 directories are back")
+	r.has("Home/ana/Documents/cv.txt", "second")
+}
+
+func TestVerifyFindsAnOverwrittenFileThatHasATwin(t *testing.T) {
+	needs.WholeSuite(t)
+	r := newPhotosRig(t)
+	r.says("cp -a Photos/2024 Photos/twin")
+	r.areSafe(1)
+	r.stopDaemons(r.home)
+	r.says("cd "+r.usb+"/*/Photos && printf X | dd of=twin/a.jpg conv=notrunc && signalbox snapshots verify .", "corrupt: twin/a.jpg", "is damaged")
 }

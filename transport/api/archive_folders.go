@@ -48,7 +48,7 @@ func showFolder(s *backups.Status) shape.Folder {
 	d := s.Policy.Directories
 	f := shape.Folder{ID: s.Policy.ID.String(), Policy: s.Policy.Name, From: shape.Directory(d.From), To: shape.Directory(d.To),
 		State: string(s.State), AsOf: instant(s.AsOf), Running: s.Running, Reason: s.Reason, Next: optional.Of(s.Next), Restore: optional.Of(s.Restore),
-		Held: s.Held != nil, Advice: texts(s.Advice), Bytes: uint64(s.Newest.Bytes)}
+		Held: s.Held != nil, Advice: texts(s.Advice), Bytes: uint64(s.Newest.Bytes), LastSnapshotAt: instant(s.Newest.At)}
 	if h := s.History; h != nil {
 		f.HistoryBytes, f.Retention = &h.Bytes, &h.Retention
 	}

@@ -70,7 +70,7 @@ func askBackup[P any](a *API, c *call, in shape.BackupQuery, asOf shape.Timestam
 	q.Limit = uint64(a.pageLimit(int64(q.Limit)))
 	var r *pb.BackupResponse
 	var warnings []string
-	if topic := q.GetTopic(); topic == pb.BackupTopic_BACKUP_TOPIC_SEARCH || topic == pb.BackupTopic_BACKUP_TOPIC_VERSIONS {
+	if topic := q.GetTopic(); topic != pb.BackupTopic_BACKUP_TOPIC_FILES && topic != pb.BackupTopic_BACKUP_TOPIC_CHANGES {
 		r, warnings, err = l.QueryAll(c.Context(), q)
 	} else {
 		r, err = l.Query(c.Context(), q)
@@ -99,6 +99,11 @@ func (a *API) listSnapshotChanges(c *call, in shape.SnapshotChangesQuery) (out s
 	}
 	if _, err := checkTime("since", in.Since); err != nil {
 		return out, err
+	}
+	if in.Since != "" { // the destination with the nearest snapshot, and not one that was away then
+		if out, err = askBackup(a, c, &in, in.Since, shape.BackupPlace.Files); !fault.Is(err, fault.Conflict) {
+			return out, err
+		}
 	}
 	return askBackup(a, c, &in, "", shape.BackupPlace.Files) // either side may lack the path
 }

@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -24,6 +25,8 @@ type Damage struct {
 // Part is the contents that a scrub reads now, by the first two bytes of their hashes. Its zero value is all of them, at full speed.
 type Part struct {
 	From, To uint16 // a To of 0 is the end
+	// PlainCopy also finds its files that another program has overwritten, and whose contents the backup still has elsewhere.
+	PlainCopy bool
 	// Wait is called for each n bytes that are read.
 	Wait func(ctx context.Context, n int) error
 }
@@ -66,7 +69,36 @@ func (v *verification) run(records []*Snapshot) (*Damage, error) {
 	}
 	slices.Reverse(v.damage.Records)
 	v.damage.Files = v.lost.sorted()
+	if v.part.PlainCopy && len(v.damage.Records) == 0 {
+		return &v.damage, v.plainCopy(records)
+	}
 	return &v.damage, nil
+}
+
+// plainCopy takes any content of the backup for sound, since a disk that ignores case shows one file for two names.
+func (v *verification) plainCopy(records []*Snapshot) error {
+	snapshots := slices.DeleteFunc(slices.Clone(records), func(s *Snapshot) bool { return s.Deleted })
+	shown := slices.IndexFunc(snapshots, func(s *Snapshot) bool {
+		newest := snapshots[len(snapshots)-1]
+		return s.Number == cmp.Or(newest.Pinned, newest.Number)
+	})
+	if shown < 0 {
+		return nil
+	}
+	return v.forest.changes("", Hash{}, snapshots[shown].Tree, func(path string, _, e *Entry) error {
+		st, err := v.lstat(path)
+		if !e.hasContent() || st == nil || !st.Mode.IsRegular() || slices.Contains(v.damage.Corrupt, path) {
+			return ignoreProblem(err)
+		}
+		if has, err := v.has(path, st, e.Hash, e.Size); has || err != nil {
+			return err
+		}
+		found, err := v.reread(path)
+		if v.sound.Get(keyOf(found)) == nil {
+			v.damage.Corrupt = append(v.damage.Corrupt, path)
+		}
+		return err
+	})
 }
 
 func (v *verification) page(dir string, h Hash) (sound bool, err error) {

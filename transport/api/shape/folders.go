@@ -27,8 +27,9 @@ type Folder struct {
 	Advice  []string  `json:"advice" doc:"Sentences about a destination that is away, with the command for each case"`
 	Bytes   uint64    `json:"bytes"`
 
-	HistoryBytes *uint64 `json:"history_bytes" doc:"What old versions and deleted files take at the destination; null until it has reported that"`
-	Retention    *string `json:"retention" doc:"What the destination keeps, in words"`
+	LastSnapshotAt *Time   `json:"last_snapshot_at" doc:"By the destination's clock; null until it has one"`
+	HistoryBytes   *uint64 `json:"history_bytes" doc:"What old versions and deleted files take at the destination; null until it has reported that"`
+	Retention      *string `json:"retention" doc:"What the destination keeps, in words"`
 }
 
 // FolderCheck chooses the backups to run.

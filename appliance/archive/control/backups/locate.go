@@ -149,6 +149,10 @@ func matching(all []held, typed string) (found []held, err error) {
 		}
 		found = append(found, h)
 	}
+	if exact := slices.IndexFunc(found, func(h held) bool { return h.source.GetDirectory() == rest }); exact >= 0 {
+		whole := found[exact] // the backups of directories inside it were removed to make way for it
+		found = slices.DeleteFunc(found, func(h held) bool { return h.isInside(whole) })
+	}
 	if len(found) == 0 && !path.IsAbs(rest) {
 		for _, h := range all {
 			h.path = rest
@@ -161,6 +165,13 @@ func matching(all []held, typed string) (found []held, err error) {
 		}
 	}
 	return found, nil
+}
+
+// isInside reports a backup of a directory that lies in another's.
+func (h held) isInside(other held) bool {
+	outer := other.source.GetDirectory()
+	return outer != "" && strings.HasPrefix(h.source.GetDirectory(), outer+"/") &&
+		archive.MachineOf(h.source.GetDaemon()) == archive.MachineOf(other.source.GetDaemon())
 }
 
 // isOf reports whether a name is that of the source's daemon, or of its machine.
@@ -229,8 +240,11 @@ func (s *Service) ask(ctx context.Context, c *catalog, typed string, topic pb.Ba
 // byDirectory groups the responses about a path by its full name, and returns the names in order.
 func (f *found) byDirectory() (names []string, copies map[string][]response) {
 	copies = map[string][]response{}
-	for _, r := range f.responses {
-		if name := r.fullPath(r.GetPath()); len(r.GetSnapshots()) > 0 {
+	all := slices.DeleteFunc(slices.Clone(f.responses), func(r response) bool { return len(r.GetSnapshots()) == 0 })
+	for _, r := range all {
+		// Backups cannot overlap, so the backup of an enclosing directory has taken over from this one.
+		isReplaced := slices.ContainsFunc(all, func(outer response) bool { return r.isInside(outer.held) && byTime(outer, r) > 0 })
+		if name := r.fullPath(r.GetPath()); !isReplaced {
 			copies[name] = append(copies[name], r)
 		}
 	}

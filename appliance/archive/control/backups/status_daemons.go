@@ -135,7 +135,7 @@ func (j *judge) advice() (list []string) {
 		return nil
 	}
 	if about := d.From.String() + ": "; j.isUnmarked {
-		list = append(list, about+"if it has the right files, run on "+d.From.Machine+": "+d.From.AcceptCommand(), about+d.From.IfDeleted())
+		list = append(list, about+"if it is the same directory, also after ransomware, run on "+d.From.Machine+": "+d.From.AcceptCommand(), about+d.From.IfDeleted())
 	} else if j.From.Away.Disk {
 		list = append(list, about+"if its disk is not mounted, mount it, and the backup continues", about+d.From.IfDeleted(), about+d.From.IfMoved(d.To.String()))
 	}

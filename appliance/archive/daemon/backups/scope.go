@@ -92,7 +92,7 @@ func (s *scope) isOutside(name string, isDir bool) bool {
 
 // ignores reports a path that a scan leaves out. No policy can select the daemons' token.
 func (s *scope) ignores(name string, isDir bool) bool {
-	if name == archive.DaemonsDir || s.others[name] || s.isOutside(name, isDir) {
+	if path.Base(name) == archive.DaemonsDir || s.others[name] || s.isOutside(name, isDir) {
 		return true
 	}
 	if s.ignoresFromTop {
