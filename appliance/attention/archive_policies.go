@@ -152,8 +152,12 @@ func (v survey) policiesToReview(_ context.Context, f *archiveFacts) error {
 	for _, p := range f.policies {
 		switch {
 		case !p.InterruptedAt.IsZero():
-			v.add(condition.PolicyInterrupted, Concern{Key: "interrupted-" + p.ID.String(), ID: p.ID, Name: p.Name, Since: p.InterruptedAt,
-				Detail: "enable it again, or disable it to confirm that it stays off"})
+			c := Concern{Key: "interrupted-" + p.ID.String(), ID: p.ID, Name: p.Name, Since: p.InterruptedAt,
+				Detail: "enable it again, or disable it to confirm that it stays off"}
+			if b := p.Rule.Backup; b != nil { // enabling it would back up a directory that may lack its files
+				c.Detail, c.Next = "finish any recovery with `"+b.From.RecoverCommand()+"`; otherwise "+c.Detail, "signalbox folders list"
+			}
+			v.add(condition.PolicyInterrupted, c)
 		case p.Enabled && p.ReviewIgnore:
 			v.add(condition.PolicyIgnoresIcon, Concern{Key: "icon-" + p.ID.String(), ID: p.ID, Name: p.Name, Detail: policy.IconAdvice})
 		}

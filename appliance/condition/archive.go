@@ -76,9 +76,9 @@ var (
 	})
 	PolicyInterrupted = declare(Condition{
 		Name: "policy_interrupted", Level: Held, Scope: Archive, Of: "policy", Timing: AfterGrace, Reminds: true,
-		Title:  "archive policy {id} was disabled by an update, and copies nothing",
+		Title:  "archive policy {id} was left disabled, and copies nothing",
 		Remedy: "signalbox policies enable {id}",
-		Cause:  "an update under 0.5.0 disabled a policy, and nobody has enabled or disabled it since",
+		Cause:  "an unfinished `folders recover`, or an update under 0.5.0, disabled a policy, and nobody has enabled or disabled it since",
 	})
 	PolicyIgnoresIcon = declare(Condition{
 		Name: "policy_ignores_icon", Level: Failing, Scope: Archive, Of: "policy", Reminds: true,

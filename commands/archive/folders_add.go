@@ -36,7 +36,7 @@ type folderAdd struct {
 	maxAwaySeconds     *int64 // nil: as it is
 	confirm            cli.Confirmation
 	machine            *localMachine
-	createsDirectories bool
+	recovering         bool
 	before             beforeFlag
 	ignore             []string
 }
@@ -164,7 +164,8 @@ func (a *folderAdd) addIgnored(ctx context.Context, rows []shape.Folder) (err er
 }
 
 func (a *folderAdd) request(ctx context.Context) (setup shape.FolderSetup, err error) {
-	body := shape.NewFolder{From: shape.Directory(a.from), To: shape.Directory(a.to), SeparateDisks: a.separate, MaxAwaySeconds: a.maxAwaySeconds, Ignore: a.ignore}
+	body := shape.NewFolder{From: shape.Directory(a.from), To: shape.Directory(a.to), SeparateDisks: a.separate, MaxAwaySeconds: a.maxAwaySeconds, Ignore: a.ignore,
+		Recovering: a.recovering}
 	err = a.client.Post(ctx, foldersPath, body, &setup)
 	if setup.Stage == shape.SetupWaiting && setup.ID != nil && !a.takeOver { // --max-away is set, so nobody need switch the other machine on
 		setup.Waiting = slices.DeleteFunc(setup.Waiting, func(d shape.AwaitedDaemon) bool {

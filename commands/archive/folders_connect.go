@@ -124,7 +124,7 @@ func (a *folderAdd) inviteThere(ctx context.Context, machine string, daemons []s
 func (a *folderAdd) mkdirCommand(daemons []shape.AwaitedDaemon) string {
 	var paths []string
 	for _, d := range daemons {
-		if a.createsDirectories && !d.Destination {
+		if a.recovering && !d.Destination {
 			paths = append(paths, d.Directory.Path)
 		}
 	}

@@ -49,7 +49,7 @@ run there, and waits for up to 15 minutes. Repeat the command if a step fails.`,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r.begin(opts)
-			r.takeOver, r.createsDirectories = true, true
+			r.takeOver, r.recovering = true, true
 			if _, err := parseAsOf(r.asOf, opts.Now()); err != nil {
 				return err
 			}
@@ -117,17 +117,19 @@ func (r *folderRecovery) recover(ctx context.Context, named []archive.Directory)
 	}
 	var recovered []shape.Directory
 	for _, d := range directories {
+		// The backups come first, so that an unfinished recovery is on record. The files are wanted even if they cannot be set up.
+		setupErr := r.setUpBackups(ctx, d)
 		if asOf, err := r.restore(ctx, d); ctx.Err() != nil {
 			return ctx.Err()
 		} else if err != nil {
 			r.failures = append(r.failures, d.String()+": "+withHint(err))
-		} else if err := r.resume(ctx, d, asOf); err != nil {
+		} else if err := cmp.Or(r.resume(ctx, d, asOf), setupErr); err != nil {
 			r.failures = append(r.failures, d.String()+" is back, but not backed up: "+withHint(err))
 		} else {
 			recovered = append(recovered, shape.Directory(d))
 		}
 	}
-	if err := r.Print(cli.Doc("recovered", cli.NonNil(recovered)), r.Out.Line("%s back and being backed up",
+	if err := r.Print(cli.Doc("recovered", cli.NonNil(recovered)), r.Out.Line("%s back; `signalbox folders list` shows when each is safe",
 		human.Plural(len(recovered), "directory is", "directories are"))); err != nil {
 		return err
 	}
@@ -272,7 +274,7 @@ func (r *folderRecovery) serve(ctx context.Context, directories, destinations []
 		}
 		// A backup before the restore would make the new directory the latest snapshot, with only what programs have written there.
 		dir := archive.Directory(d.Directory)
-		if err := r.setEnabled(ctx, dir, false, func(shape.Folder) bool { return true }); err != nil {
+		if err := r.interrupt(ctx, dir); err != nil {
 			return err
 		}
 		if r.has(dir) {
@@ -315,45 +317,4 @@ func (r *folderRecovery) hasItsRoots(ctx context.Context, d knownDaemon) bool {
 	_, err := queryInventory(ctx, r.client, d.Named, shape.InventoryRequest{Scope: "storage"}, 10*time.Second)
 	return err == nil && r.client.Get(ctx, cli.APIPath("daemons", d.ID, "storage"), nil, &roots) == nil &&
 		!slices.ContainsFunc(roots, func(s shape.Storage) bool { return s.Error != nil })
-}
-
-// resume sets up the backups of a directory again. One that could not be reached stays off if it has a later snapshot than the restored
-// one, so that it cannot follow a directory which lacks those files.
-func (r *folderRecovery) resume(ctx context.Context, d archive.Directory, restored time.Time) error {
-	resumes := func(f shape.Folder) bool {
-		return slices.Contains(r.pairs, backups.Directories{From: d, To: archive.Directory(f.To)}) ||
-			f.LastSnapshotAt == nil || f.LastSnapshotAt.Std().Before(restored)
-	}
-	for _, pair := range r.pairs {
-		if r.from, r.to = pair.From, pair.To; pair.From != d {
-			continue
-		}
-		setup, err := r.request(ctx)
-		if err == nil {
-			_, err = r.finish(ctx, setup)
-		}
-		if err != nil {
-			return errors.Join(err, r.setEnabled(ctx, d, true, resumes))
-		}
-	}
-	return r.setEnabled(ctx, d, true, resumes)
-}
-
-// setEnabled turns some backups of a directory on or off.
-func (r *folderRecovery) setEnabled(ctx context.Context, d archive.Directory, on bool, chosen func(shape.Folder) bool) error {
-	rows, err := listFolders(ctx, r.client, false)
-	for _, f := range cli.Values(rows) {
-		if err != nil || f.From != shape.Directory(d) || !chosen(f) {
-			continue
-		}
-		var p shape.ArchivePolicy
-		switch err = r.client.Get(ctx, policyPath(f.ID), nil, &p); {
-		case err != nil || p.Enabled == on:
-		case on:
-			err = r.client.Post(ctx, policyPath(f.ID, "enable"), shape.PolicyRevision{Revision: p.Revision}, nil)
-		default:
-			err = r.client.Post(ctx, policyPath(f.ID, "disable"), shape.NoFields{}, nil)
-		}
-	}
-	return err
 }

@@ -3,7 +3,6 @@ package archive
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"signalbox/appliance/archive"
@@ -16,11 +15,11 @@ import (
 // restore brings one directory back to a single snapshot, since files of two times would make a state that never was, such as a git
 // repository with an old branch. It returns the time of that snapshot; zero if the directory is being backed up already.
 func (r *folderRecovery) restore(ctx context.Context, d archive.Directory) (asOf time.Time, err error) {
-	active, err := r.activeDestinations(ctx, d)
+	all, waiting, err := r.backupsOf(ctx, d)
 	if err != nil {
 		return asOf, err
-	} else if len(active) > 0 {
-		return asOf, r.offerLater(ctx, d, active)
+	} else if len(waiting) < len(all) {
+		return asOf, r.offerLater(ctx, d, waiting)
 	}
 	body := shape.NewRestore{Path: d.String(), AddOnly: r.existing == "keep"}
 	restore, err := r.preview(ctx, &body)
@@ -40,12 +39,12 @@ func (r *folderRecovery) restore(ctx context.Context, d archive.Directory) (asOf
 }
 
 // offerLater is for the destinations that an earlier recovery could not reach. The directory becomes the snapshot of one, or stays.
-func (r *folderRecovery) offerLater(ctx context.Context, d archive.Directory, active []archive.Directory) error {
-	for _, pair := range r.pairs {
-		if pair.From != d || slices.Contains(active, pair.To) {
+func (r *folderRecovery) offerLater(ctx context.Context, d archive.Directory, waiting []waitingBackup) error {
+	for _, b := range waiting {
+		if !r.reaches(b.Folder) {
 			continue
 		}
-		from, err := optionalID(ctx, r.client, KindDaemon, pair.To.DaemonName())
+		from, err := optionalID(ctx, r.client, KindDaemon, archive.Directory(b.To).DaemonName())
 		if err != nil {
 			return err
 		}
@@ -63,7 +62,7 @@ func (r *folderRecovery) offerLater(ctx context.Context, d archive.Directory, ac
 			return err
 		}
 	}
-	r.Out.Say("%s is being backed up, and stays as it is; `signalbox versions restore PATH` brings back single files", d)
+	r.Out.Say("%s is there, and stays as it is; `signalbox versions restore PATH` brings back single files", d)
 	return nil
 }
 
@@ -85,21 +84,6 @@ func (r *folderRecovery) apply(ctx context.Context, d archive.Directory, restore
 	part := restore.V.Parts[0]
 	r.Out.Say("%s: %s restored from %s, as of %s", d, human.Count(all.Added+all.Replaced, "file"), cli.OneLine(part.Holder), r.Out.Exact(part.AsOf))
 	return nil
-}
-
-// activeDestinations are those at which the directory's backups are on.
-func (r *folderRecovery) activeDestinations(ctx context.Context, d archive.Directory) (list []archive.Directory, err error) {
-	var policies []shape.ArchivePolicy
-	if err := r.client.Get(ctx, policiesPath, nil, &policies); err != nil {
-		return nil, err
-	}
-	rows, err := listFolders(ctx, r.client, false)
-	for _, f := range cli.Values(rows) {
-		if f.From == shape.Directory(d) && slices.ContainsFunc(policies, func(p shape.ArchivePolicy) bool { return p.ID == f.ID && p.Enabled }) {
-			list = append(list, archive.Directory(f.To))
-		}
-	}
-	return list, err
 }
 
 // preview uses --as-of where a large change leaves the choice to the user, and sets that time in the request.

@@ -149,10 +149,10 @@ func TestADeletedDirectoryIsRestored(t *testing.T) {
 	r.says("signalbox versions restore ~/Photos --yes --watch")
 	r.has("Photos/2025/c.jpg", "Photos/2025/c.jpg")
 
-	// A directory that has its files is not said to be gone.
+	// A directory that has files is not said to be gone. It may still be a new disk, with only lost+found.
 	r.says("rm -r Photos/.archive-control")
 	list := r.awaits("signalbox folders list --rescan", "has lost its .archive-control")
-	if strings.Contains(list, "--empty") || strings.Contains(list, "recover") {
+	if strings.Contains(list, "--empty") || !strings.Contains(list, remedy) {
 		t.Error(list)
 	}
 	r.says(printed(list, "signalbox daemon accept"), "now belongs to this daemon")

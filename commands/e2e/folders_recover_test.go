@@ -33,7 +33,7 @@ func TestARecoveryTakesTheNewerFilesOfADiskThatComesBackLater(t *testing.T) {
 	r.says(recovery, "1 directory is back", "when it is back, repeat this")
 	r.has("Photos/loose.jpg", "Photos/loose.jpg")
 	plug()
-	r.says("signalbox folders run", "to finish a recovery")
+	r.says("signalbox folders run; signalbox status", "to finish a recovery", "was left disabled")
 	r.says("cat "+disk+"/*/Photos/2026/new.jpg", "only on the second disk")
 	r.says(recovery, "2 files differ")
 	r.says(recovery+" --existing replace", "1 directory is back")

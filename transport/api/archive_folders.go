@@ -105,21 +105,22 @@ func (a *API) addFolder(c *call, body deferred[shape.NewFolder]) (out shape.Fold
 	if _, err := folder.ParseIgnore(in.Ignore); err != nil {
 		return out, fault.Field("ignore", "%v", err)
 	}
+	n := policy.NewBackup{Ignore: in.Ignore, Recovering: in.Recovering}
 	if in.MaxAwaySeconds == nil {
-		return a.setUpFolder(c, b, in.Ignore, nil)
+		return a.setUpFolder(c, b, n, nil)
 	}
-	return a.setUpFolderWithMaxAway(c, b, in.Ignore, maxAway)
+	return a.setUpFolderWithMaxAway(c, b, n, maxAway)
 }
 
 // setUpFolderWithMaxAway changes an existing backup first, because its destination is most likely away just now.
-func (a *API) setUpFolderWithMaxAway(c *call, b backups.Directories, ignore []string, maxAway time.Duration) (out shape.FolderSetup, err error) {
+func (a *API) setUpFolderWithMaxAway(c *call, b backups.Directories, n policy.NewBackup, maxAway time.Duration) (out shape.FolderSetup, err error) {
 	ctx := a.auditedPolicy(c, "update", map[string]any{"to": b.To.String(), "max_away_seconds": int64(maxAway / time.Second)})
 	existing, err := a.Archive.Policies.FindBackup(ctx, b)
 	if err == nil && existing != nil {
 		err = a.Archive.Policies.SetMaxAway(ctx, b.To, maxAway)
 	}
 	if err == nil {
-		out, err = a.setUpFolder(c, b, ignore, existing)
+		out, err = a.setUpFolder(c, b, n, existing)
 	}
 	switch {
 	case err != nil:
@@ -132,7 +133,7 @@ func (a *API) setUpFolderWithMaxAway(c *call, b backups.Directories, ignore []st
 }
 
 // setUpFolder does without the destination's disk if changed, which may be nil, is the backup between the present daemons.
-func (a *API) setUpFolder(c *call, b backups.Directories, ignore []string, changed *policy.Policy) (out shape.FolderSetup, err error) {
+func (a *API) setUpFolder(c *call, b backups.Directories, n policy.NewBackup, changed *policy.Policy) (out shape.FolderSetup, err error) {
 	daemons, err := a.Archive.Daemons.Daemons(c.Context())
 	if err != nil {
 		return out, err
@@ -173,7 +174,7 @@ func (a *API) setUpFolder(c *call, b backups.Directories, ignore []string, chang
 		return out, err
 	}
 	ctx := a.auditedPolicy(c, "create", map[string]any{"from": b.From.String(), "to": b.To.String(), "separate_disks": b.SeparateDisks})
-	id, err := a.Archive.Policies.SaveBackup(ctx, b, source.ID, on, ignore, c.who.ID)
+	id, err := a.Archive.Policies.SaveBackup(ctx, b, source.ID, on, n, c.who.ID)
 	out.Stage, out.ID = shape.SetupDone, new(id.String())
 	return out, err
 }

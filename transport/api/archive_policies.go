@@ -50,7 +50,7 @@ func policyRoutes() []route {
 			op: withBody[deferred[shape.PolicyRevision], shape.ArchivePolicy]((*API).enablePolicy), bodyOptional: true,
 			about: "Enable a policy. 409 if its revision has changed."},
 		route{at: "POST /archive/policies/{id}/disable", id: "disableArchivePolicy",
-			op: withBody[shape.NoFields, shape.ArchivePolicy](policyVerb("disable", (*policy.Service).Disable)), bodyOptional: true,
+			op: withBody[shape.PolicyDisabling, shape.ArchivePolicy]((*API).disablePolicy), bodyOptional: true,
 			about: "Disable a policy. Its items leave the queue."},
 		route{at: "POST /archive/policies/{id}/retry", id: "retryArchivePolicy",
 			op: withBody[shape.NoFields, shape.ArchivePolicy](policyVerb("retry", (*policy.Service).Retry)), bodyOptional: true,
@@ -241,6 +241,13 @@ func policyVerb(verb string, do policyAction) func(*API, *call, shape.NoFields) 
 		}
 		return a.getArchivePolicy(c)
 	}
+}
+
+func (a *API) disablePolicy(c *call, in shape.PolicyDisabling) (shape.ArchivePolicy, error) {
+	if in.Recovering {
+		return policyVerb("disable", (*policy.Service).Interrupt)(a, c, shape.NoFields{})
+	}
+	return policyVerb("disable", (*policy.Service).Disable)(a, c, shape.NoFields{})
 }
 
 func (a *API) removePolicy(c *call) (none, error) {

@@ -48,6 +48,7 @@ type NewFolder struct {
 	To             Directory `json:"to" limit:"required" doc:"The copy goes to MACHINE/DIRECTORY below it"`
 	SeparateDisks  bool      `json:"separate_disks,omitempty" doc:"The two are on different disks; counts where the daemons cannot tell"`
 	Ignore         []string  `json:"ignore,omitempty" check:"max=100" limit:"eachbytes=4096" doc:"Patterns as in .gitignore that a new backup leaves out, beside those of the directory's other backups"`
+	Recovering     bool      `json:"recovering,omitempty" doc:"A new backup starts disabled, and needs attention until its policy is enabled"`
 	MaxAwaySeconds *int64    `json:"max_away_seconds,omitempty" check:"min=0" doc:"How long the destination may be unplugged or off before an alert, for all backups to it; 0: not at all; absent: as it is"`
 }
 

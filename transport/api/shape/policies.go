@@ -57,7 +57,7 @@ type ArchivePolicy struct {
 	CreatedAt  Time              `json:"created_at"`
 	UpdatedAt  Time              `json:"updated_at"`
 
-	InterruptedAt *Time `json:"interrupted_at,omitempty" doc:"When an update under 0.5.0 disabled it; absent once it is enabled or disabled"`
+	InterruptedAt *Time `json:"interrupted_at,omitempty" doc:"When a recovery, or an update under 0.5.0, disabled it; absent once it is enabled or disabled"`
 }
 
 // JobPolicy is the policy that made a job. The job's own created_by is whoever had enabled the policy.
@@ -149,4 +149,9 @@ type PolicyPlan struct {
 	Problems    []string         `json:"problems,omitempty" doc:"The notes about paths and roots that cannot work"`
 	Items       []PolicyDecision `json:"items"`
 	NextCursor  *string          `json:"next_cursor"`
+}
+
+// PolicyDisabling says why a policy is disabled.
+type PolicyDisabling struct {
+	Recovering bool `json:"recovering,omitempty" doc:"Only until its source is restored, so it needs attention until it is enabled"`
 }

@@ -79,7 +79,11 @@ func (s *Service) Plan(ctx context.Context, q Request) (*Restore, error) {
 				later.daemon.Name, name, human.ShellWord(later.daemon.Name)))
 		}
 		if b := from.backup; b != nil && !b.isCurrent() && q.AsOf.IsZero() && b.Newest.Pinned == 0 && !b.BehindSince.IsZero() {
-			r.Warnings = append(r.Warnings, fmt.Sprintf("the backup of %s lacks changes that were found since %s", b.Source(), Moment(b.BehindSince)))
+			lacks := fmt.Sprintf("the backup of %s lacks changes that were found since %s", b.Source(), Moment(b.BehindSince))
+			if p := b.Problems[noRoom]; p.Count > 0 {
+				lacks += fmt.Sprintf(": it had no space for %s", p)
+			}
+			r.Warnings = append(r.Warnings, lacks)
 		}
 	}
 	return r, nil

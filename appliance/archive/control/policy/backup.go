@@ -110,10 +110,17 @@ func (s *Service) BackupDisks(ctx context.Context, b *backups.Directories, sourc
 	return same, reported, err
 }
 
+// NewBackup is what applies only to a backup that does not exist yet.
+type NewBackup struct {
+	Ignore []string
+	// Recovering creates it as Interrupt leaves one.
+	Recovering bool
+}
+
 // SaveBackup creates and enables the policy of a backup. One that exists keeps its settings, and follows daemons that were replaced.
 // A new one leaves out some patterns, and what the directory's other backups do. It lets its destination be away for as long as the
 // others there do, and keeps as much free there.
-func (s *Service) SaveBackup(ctx context.Context, b backups.Directories, source uuid.UUID, target Place, ignore []string, by string) (id uuid.UUID, err error) {
+func (s *Service) SaveBackup(ctx context.Context, b backups.Directories, source uuid.UUID, target Place, n NewBackup, by string) (id uuid.UUID, err error) {
 	on := []Place{target}
 	err = s.update(ctx, func(tx *store.Tx, w *world) (err error) {
 		if err := s.followMoves(ctx, tx, w, b, source, target.Daemon); err != nil {
@@ -129,11 +136,14 @@ func (s *Service) SaveBackup(ctx context.Context, b backups.Directories, source 
 			other := w.policies[i].Rule
 			r.Selection, r.Ignore, r.IgnoreFromTop = other.Selection, other.Ignore, other.IgnoreFromTop
 		}
-		r.Ignore = append([]string{}, slices.Concat(r.Ignore, ignore)...) // nil would stand for the default
-		enabled := p == nil || p.Enabled
+		r.Ignore = append([]string{}, slices.Concat(r.Ignore, n.Ignore)...) // nil would stand for the default
+		enabled := p == nil && !n.Recovering || p != nil && p.Enabled
 		if p == nil {
 			if p, err = w.newPolicy(tx, w.freeName(b.From.DaemonName()), by); err != nil {
 				return err
+			}
+			if n.Recovering {
+				p.InterruptedAt = tx.Now()
 			}
 		} else if r = p.Rule; r.Source == source && slices.Equal(r.On, on) && (r.Backup.SeparateDisks || !b.SeparateDisks) {
 			id = p.ID

@@ -28,8 +28,8 @@ func anyEnabled(tx store.Reader) (found bool, err error) {
 }
 
 func putPolicy(tx *store.Tx, p *Policy) error {
-	_, err := tx.Exec(`INSERT INTO archive_policies (batch_no, name, rule, revision, enabled, unmet, unmet_why, unmet_since, updated_at, troubles)
-		VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10) ON CONFLICT (batch_no) DO UPDATE SET rule = ?3, revision = ?4, enabled = ?5, unmet = ?6,
+	_, err := tx.Exec(`INSERT INTO archive_policies (batch_no, name, rule, revision, enabled, unmet, unmet_why, unmet_since, updated_at, troubles, interrupted_at)
+		VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11) ON CONFLICT (batch_no) DO UPDATE SET rule = ?3, revision = ?4, enabled = ?5, unmet = ?6,
 		unmet_why = ?7, unmet_since = ?8, updated_at = ?9, troubles = ?10, interrupted_at = ?11, review_ignore = ?12`,
 		p.No, p.Name, store.JSON(p.Rule), p.Revision, p.Enabled, p.Unmet, p.UnmetWhy, p.UnmetSince, p.UpdatedAt, store.JSON(p.troubles), p.InterruptedAt, p.ReviewIgnore)
 	return err

@@ -100,7 +100,7 @@ type Policy struct {
 	CreatedAt  time.Time
 	UpdatedAt  time.Time
 
-	// InterruptedAt is when an update disabled it, as those of 0.5.0 did; zero once a user has enabled or disabled it.
+	// InterruptedAt is when a recovery, or an update under 0.5.0, disabled it; zero once a user has enabled or disabled it.
 	InterruptedAt time.Time
 	// ReviewIgnore: it has a pattern that version 0.4.0 may have misread, see IconAdvice.
 	ReviewIgnore bool

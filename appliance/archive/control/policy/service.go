@@ -358,10 +358,16 @@ func enable(tx *store.Tx, p *Policy, by string) error {
 
 // Disable takes the policy's items out of the queue and cancels its evicts; those in the trash wait, see Hold. Copies under way
 // finish, and other policies still give up nothing that it needs.
-func (s *Service) Disable(ctx context.Context, ref string) error {
+func (s *Service) Disable(ctx context.Context, ref string) error { return s.disable(ctx, ref, false) }
+
+// Interrupt disables a policy for a recovery. It needs attention until it is enabled or disabled.
+func (s *Service) Interrupt(ctx context.Context, ref string) error { return s.disable(ctx, ref, true) }
+
+func (s *Service) disable(ctx context.Context, ref string, isInterrupted bool) error {
 	return s.change(ctx, ref, func(tx *store.Tx, _ *world, p *Policy) error {
-		p.Enabled = false
-		p.InterruptedAt = time.Time{}
+		if p.Enabled, p.InterruptedAt = false, (time.Time{}); isInterrupted {
+			p.InterruptedAt = tx.Now()
+		}
 		return s.o.Queue.StopStanding(tx, p.No, "its policy was disabled")
 	})
 }
