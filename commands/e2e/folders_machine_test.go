@@ -166,7 +166,7 @@ func TestOneCommandRecoversAMachineFromItsBackupDisk(t *testing.T) {
 	r.says(recovery, "desk:"+r.home+"/Notes", "--yes")
 	r.says("test ! -e Notes && "+recovery+" --yes", "1 directory is back", "1 file is there already", "--existing")
 	r.has("Mail/inbox", "an installer's default")
-	r.says("signalbox status", "finish any recovery with `signalbox folders recover 'desk:"+r.home+"/Mail'`")
+	r.says("signalbox status", "was left disabled")
 	r.says(recovery+" --yes --existing replace", "2 directories are back")
 	r.has("Mail/inbox", "mail")
 	r.has("Mail/drafts", "written before the recovery")
