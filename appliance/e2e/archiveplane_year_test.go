@@ -85,7 +85,10 @@ func (y *year) begin() {
 	y.from.shell(y.t, `cd ../docs; echo milk > todo.txt; ln -s papers latest; mkdir inbox; git init -q --template= papers/app`)
 	y.put(y.from, "pics/scans/new/1.jpg", "a scan")
 	y.commit()
-	y.keeps(refreshing)
+	y.keeps(func(rule *shape.PolicyRule) {
+		refreshing(rule)
+		rule.Thinning = "off" // the first two weeks end on one day
+	})
 	y.endWeek()
 }
 

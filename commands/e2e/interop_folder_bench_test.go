@@ -132,7 +132,9 @@ func (f *backupBench) signalbox(args ...string) {
 
 func (f *backupBench) backUp(run int) {
 	if run == 0 {
-		f.signalbox("folders", "add", f.src, "--to", f.b.TempDir(), "--machine", "desk", "--separate-disks")
+		to := f.b.TempDir()
+		f.b.Cleanup(func() { machines{f.b, f.server}.stopDaemons(f.home) }) // the run after a restore would go on writing there
+		f.signalbox("folders", "add", f.src, "--to", to, "--machine", "desk", "--separate-disks")
 	}
 	f.signalbox("folders", "run")
 }
