@@ -119,11 +119,11 @@ func (r *folderRecovery) recover(ctx context.Context, named []archive.Directory)
 	for _, d := range directories {
 		// The backups come first, so that an unfinished recovery is on record. The files are wanted even if they cannot be set up.
 		setupErr := r.setUpBackups(ctx, d)
-		if asOf, err := r.restore(ctx, d); ctx.Err() != nil {
+		if err := r.restore(ctx, d); ctx.Err() != nil {
 			return ctx.Err()
 		} else if err != nil {
 			r.failures = append(r.failures, d.String()+": "+withHint(err))
-		} else if err := cmp.Or(r.resume(ctx, d, asOf), setupErr); err != nil {
+		} else if err := cmp.Or(r.resume(ctx, d), setupErr); err != nil {
 			r.failures = append(r.failures, d.String()+" is back, but not backed up: "+withHint(err))
 		} else {
 			recovered = append(recovered, shape.Directory(d))

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"time"
 
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/backups"
+	"signalbox/appliance/kit/optional"
 	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
@@ -58,12 +58,15 @@ func (r *folderRecovery) setUpBackups(ctx context.Context, d archive.Directory) 
 	return failure
 }
 
-// resume turns the waiting backups on. One that could not be reached stays off if it has a later snapshot than the restored one, so that
-// it cannot follow a directory which lacks those files.
-func (r *folderRecovery) resume(ctx context.Context, d archive.Directory, restored time.Time) error {
+// resume turns the waiting backups on. One that could not be reached stays off if it has a later snapshot than the others, so that it
+// cannot follow a directory which lacks those files.
+func (r *folderRecovery) resume(ctx context.Context, d archive.Directory) error {
 	_, waiting, err := r.backupsOf(ctx, d)
 	for _, b := range waiting {
-		if err == nil && (r.reaches(b.Folder) || b.LastSnapshotAt == nil || b.LastSnapshotAt.Std().Before(restored)) {
+		isOlder := slices.ContainsFunc(waiting, func(other waitingBackup) bool {
+			return r.reaches(other.Folder) && optional.Value(other.LastSnapshotAt).Std().After(optional.Value(b.LastSnapshotAt).Std())
+		})
+		if err == nil && (r.reaches(b.Folder) || isOlder) {
 			err = r.client.Post(ctx, policyPath(b.ID, "enable"), shape.PolicyRevision{Revision: b.revision}, nil)
 		}
 	}

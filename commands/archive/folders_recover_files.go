@@ -3,7 +3,7 @@ package archive
 import (
 	"cmp"
 	"context"
-	"time"
+	"slices"
 
 	"signalbox/appliance/archive"
 	"signalbox/appliance/kit/fault"
@@ -13,13 +13,17 @@ import (
 )
 
 // restore brings one directory back to a single snapshot, since files of two times would make a state that never was, such as a git
-// repository with an old branch. It returns the time of that snapshot; zero if the directory is being backed up already.
-func (r *folderRecovery) restore(ctx context.Context, d archive.Directory) (asOf time.Time, err error) {
+// repository with an old branch.
+func (r *folderRecovery) restore(ctx context.Context, d archive.Directory) error {
 	all, waiting, err := r.backupsOf(ctx, d)
 	if err != nil {
-		return asOf, err
-	} else if len(waiting) < len(all) {
-		return asOf, r.offerLater(ctx, d, waiting)
+		return err
+	}
+	if len(waiting) < len(all) {
+		if i := slices.IndexFunc(all, func(f shape.Folder) bool { return f.Restore != nil }); i >= 0 {
+			return &cli.ExitError{Code: cli.ExitConflict, Msg: "it is there, but has lost many files", Hint: "to bring them back, run: " + *all[i].Restore}
+		}
+		return r.offerLater(ctx, d, waiting)
 	}
 	body := shape.NewRestore{Path: d.String(), AddOnly: r.existing == "keep"}
 	restore, err := r.preview(ctx, &body)
@@ -29,13 +33,10 @@ func (r *folderRecovery) restore(ctx context.Context, d archive.Directory) (asOf
 			restore, err = r.preview(ctx, &body)
 		}
 	}
-	if err == nil {
-		err = r.apply(ctx, d, restore)
-	}
 	if err != nil {
-		return asOf, err
+		return err
 	}
-	return restore.V.Parts[0].AsOf.Std(), nil
+	return r.apply(ctx, d, restore)
 }
 
 // offerLater is for the destinations that an earlier recovery could not reach. The directory becomes the snapshot of one, or stays.

@@ -5,6 +5,7 @@ package e2e
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
@@ -287,7 +288,8 @@ func TestACommandBeforeEachBackupIsSetOnItsOwnMachine(t *testing.T) {
 		r.write("Photos/many/"+strconv.Itoa(i), strconv.Itoa(i))
 	}
 	r.says("signalbox folders run; rm -r Photos/many; signalbox folders run", "approval")
-	r.says("signalbox folders recover Photos --yes", "lost many files", "12 files restored")
+	refusal := r.says("signalbox folders recover Photos --yes", "lost many files", "0 directories are back")
+	r.says(regexp.MustCompile(`signalbox versions restore [^)]+`).FindString(refusal)+" --yes --watch", "12 added")
 	r.areSafe(2)
 
 	r.says("rm Photos/dump; "+add+" Photos --before '' && rm -f Photos/dump && signalbox folders run && test ! -e Photos/dump && echo removed", "removed")

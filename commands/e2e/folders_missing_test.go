@@ -165,7 +165,7 @@ func TestTheListSaysHowToStartDaemonsAfterAReboot(t *testing.T) {
 	r.server.stop()
 	r.stopDaemons(r.home)
 	r.server.start()
-	if list := r.says("signalbox folders list", "not connected", "signalbox folders add"); strings.Contains(list, "copying") {
+	if list := r.says("signalbox folders list", "not connected", "signalbox daemon join --folder"); strings.Contains(list, "copying") {
 		t.Error(list)
 	}
 	list := r.awaits("signalbox folders list", "at risk")

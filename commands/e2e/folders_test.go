@@ -182,7 +182,7 @@ func TestANASIsAddedToAPlainServer(t *testing.T) {
 	// A restore takes each destination as the list shows it.
 	atNAS, atUSB := archive.Directory{Machine: "nas", Path: share}, archive.Directory{Machine: "desk", Path: usb}
 	for from, want := range map[string]archive.Directory{atNAS.String(): atNAS, "nas": atNAS, share + "/": atNAS, "desk": atUSB, usb: atUSB} {
-		m.run(desk, "signalbox versions restore "+docs+"/first --beside --dry-run --from "+from+local, want.DaemonName())
+		m.run(desk, "signalbox versions restore "+docs+"/first --beside --dry-run --from "+from+local, "at "+want.String())
 	}
 
 	// A daemon from before can join again, although the link is now for https.
