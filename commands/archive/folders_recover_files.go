@@ -57,10 +57,11 @@ func (r *folderRecovery) offerLater(ctx context.Context, d archive.Directory, wa
 		if files > 0 && r.existing == "" {
 			keep, err = r.askToKeep(d, &restore.V, human.Plural(files, "file differs", "files differ"))
 		}
-		if err == nil && files > 0 && !keep {
-			return r.apply(ctx, d, restore)
-		} else if err != nil {
+		if err != nil {
 			return err
+		}
+		if files > 0 && !keep {
+			return r.apply(ctx, d, restore)
 		}
 	}
 	r.Out.Say("%s is there, and stays as it is; `signalbox versions restore PATH` brings back single files", d)
@@ -84,6 +85,9 @@ func (r *folderRecovery) apply(ctx context.Context, d archive.Directory, restore
 	r.Warn(restore.V.Sum().Problems)
 	part := restore.V.Parts[0]
 	r.Out.Say("%s: %s restored from %s, as of %s", d, human.Count(all.Added+all.Replaced, "file"), cli.OneLine(part.Holder), r.Out.Exact(part.AsOf))
+	if moved := all.Replaced + all.Removed; moved > 0 {
+		r.Out.Say("%s moved to .archive-control/restores; `signalbox versions undo %s` puts them back", human.Count(moved, "file"), cli.ShortID(restore.V.ID))
+	}
 	return nil
 }
 
@@ -106,8 +110,12 @@ func (r *folderRecovery) askToKeep(d archive.Directory, restore *shape.Restore, 
 	part := restore.Parts[0]
 	differ += " from the backup of " + r.Out.Exact(part.AsOf) + " at " + part.Holder
 	if !r.Stdio.InIsTerminal {
-		return false, &cli.ExitError{Code: cli.ExitUsage, Msg: differ, Hint: "pass --existing replace or --existing keep; `signalbox versions restore " +
-			cli.ShellQuote(d.String()) + " --from " + cli.ShellQuote(part.Holder) + " --dry-run --list-files` lists them"}
+		list := "signalbox versions restore " + cli.ShellQuote(d.String()) + " --from " + cli.ShellQuote(part.Holder) + " --as-of " + r.Out.Exact(part.AsOf)
+		if restore.Delete {
+			list += " --delete"
+		}
+		return false, &cli.ExitError{Code: cli.ExitUsage, Msg: differ,
+			Hint: "pass --existing replace or --existing keep; `" + list + " --dry-run --list-files` lists them"}
 	}
 	question := "In " + d.String() + ", " + differ + ". Take the backup's? Yours move to .archive-control/restores."
 	for _, change := range part.Changes {

@@ -35,8 +35,9 @@ func TestARecoveryTakesTheNewerFilesOfADiskThatComesBackLater(t *testing.T) {
 	plug()
 	r.says("signalbox folders run; signalbox status", "to finish a recovery", "was left disabled")
 	r.says("cat "+disk+"/*/Photos/2026/new.jpg", "only on the second disk")
-	r.says(recovery, "2 files differ")
-	r.says(recovery+" --existing replace", "1 directory is back")
+	r.write("Photos/since.jpg", "written after the first recovery")
+	r.says(printed(r.says(recovery, "3 files differ"), "signalbox versions restore"), "1 added, 1 replaced, 1 removed")
+	r.says(recovery+" --existing replace", "1 directory is back", "2 files moved to", "signalbox versions undo")
 	r.has("Photos/2026/new.jpg", "only on the second disk")
 	r.has("Photos/loose.jpg", "edited")
 	r.areSafe(2)
@@ -110,6 +111,7 @@ func TestABackupOfTheParentTakesOverAndLeavesOutTheToken(t *testing.T) {
 	r := newPhotosRig(t)
 	r.write("Home/ana/Documents/cv.txt", "first")
 	r.write("Home/ana/signalbox-daemon/desk.Documents/daemon.token", "secret")
+	r.write("Home/ana/code/signalbox-daemon/src/main.go", "a folder of the user")
 	add := " --separate-disks --to " + r.usb
 	r.says("signalbox folders add Home/ana/Documents"+add+" && signalbox folders run && signalbox folders remove Home/ana/Documents --yes", "no longer backed up")
 	r.write("Home/ana/Documents/cv.txt", "second")
@@ -123,6 +125,7 @@ func TestABackupOfTheParentTakesOverAndLeavesOutTheToken(t *testing.T) {
 	r.has("Home/ana/Documents/cv.txt", "second")
 	r.says("rm -r Home; signalbox folders run; signalbox folders recover --separate-disks --yes", "2 directories are back")
 	r.has("Home/ana/Documents/cv.txt", "second")
+	r.has("Home/ana/code/signalbox-daemon/src/main.go", "a folder of the user")
 }
 
 func TestVerifyFindsAnOverwrittenFileThatHasATwin(t *testing.T) {

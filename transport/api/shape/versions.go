@@ -39,7 +39,7 @@ type NewRestore struct {
 	Delete  bool      `json:"delete,omitzero" doc:"In place: also take away the files that did not exist then"`
 	AddOnly bool      `json:"add_only,omitzero" doc:"In place: add the files that are missing, and replace none"`
 	Start   bool      `json:"start,omitzero" doc:"Start it as soon as its preview has passed"`
-	Approve bool      `json:"approve,omitzero" doc:"If the whole directory then equals the snapshot, approve that as a large change"`
+	Approve bool      `json:"approve,omitzero" doc:"If the whole directory then equals the snapshot, also approve a large change that was waiting"`
 }
 
 // Restore brings files back from a backup.

@@ -81,7 +81,7 @@ func (s *Service) Plan(ctx context.Context, q Request) (*Restore, error) {
 		if b := from.backup; b != nil && !b.isCurrent() && q.AsOf.IsZero() && b.Newest.Pinned == 0 && !b.BehindSince.IsZero() {
 			lacks := fmt.Sprintf("the backup of %s lacks changes that were found since %s", b.Source(), Moment(b.BehindSince))
 			if p := b.Problems[noRoom]; p.Count > 0 {
-				lacks += fmt.Sprintf(": it had no space for %s", p)
+				lacks += fmt.Sprintf(": it had no space for %s, which `signalbox snapshots search PATH NAME` may find at another destination", p)
 			}
 			r.Warnings = append(r.Warnings, lacks)
 		}

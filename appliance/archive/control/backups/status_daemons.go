@@ -186,9 +186,11 @@ func (j *judge) awayAdvice(d *Directories) (list []string) {
 	if away.Allowed == 0 && !j.hasDestinationStopped() {
 		list = append(list, "if "+d.To.String()+" is usually unplugged or off, run: "+first.MaxAwayCommand())
 	}
+	if away.Disk && j.Policy.Enabled {
+		list = append(list, "when the disk of "+d.To.String()+" is back, its backups continue by themselves")
+	}
 	if away.Disk {
-		list = append(list, "when the disk of "+d.To.String()+" is back, its backups continue by themselves",
-			"if it is mounted elsewhere now, run: signalbox folders add "+human.ShellWord(first.From.String())+" --to "+d.To.Machine+":NEW --take-over",
+		list = append(list, "if it is mounted elsewhere now, run: signalbox folders add "+human.ShellWord(first.From.String())+" --to "+d.To.Machine+":NEW --take-over",
 			"if a new disk is mounted in its place, run on "+d.To.Machine+": "+d.To.AcceptCommand()+" --empty")
 	}
 	return list

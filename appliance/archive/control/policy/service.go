@@ -365,7 +365,8 @@ func (s *Service) Interrupt(ctx context.Context, ref string) error { return s.di
 
 func (s *Service) disable(ctx context.Context, ref string, isInterrupted bool) error {
 	return s.change(ctx, ref, func(tx *store.Tx, _ *world, p *Policy) error {
-		if p.Enabled, p.InterruptedAt = false, (time.Time{}); isInterrupted {
+		p.Enabled, p.InterruptedAt = false, time.Time{}
+		if isInterrupted {
 			p.InterruptedAt = tx.Now()
 		}
 		return s.o.Queue.StopStanding(tx, p.No, "its policy was disabled")

@@ -8,6 +8,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/archive/snapshot"
 )
@@ -19,6 +20,7 @@ type scope struct {
 	ignore          folder.Ignore
 	ignoresFromTop  bool
 	others          map[string]bool // the paths of torrents, and of replicated backups
+	source          *beneath.Root   // nil at a destination
 }
 
 // parseScope needs no look at the root.
@@ -44,6 +46,7 @@ func (c *call) scopeOf(q *pb.BackupScope) (*scope, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.source = c.root
 	if q.GetBesideTorrents() {
 		if s.others, err = c.torrents(); err != nil {
 			return nil, err
@@ -90,9 +93,22 @@ func (s *scope) isOutside(name string, isDir bool) bool {
 	return slices.ContainsFunc(s.excludes, covers) || len(s.paths) > 0 && !slices.ContainsFunc(s.paths, leadsTo)
 }
 
+// hasToken reports the daemons' directory of a user whose home is backed up. A folder that only has its name is the user's own.
+func (s *scope) hasToken(dir string) (found bool) {
+	if s.source == nil || path.Base(dir) != archive.DaemonsDir {
+		return false
+	}
+	_ = s.source.ReadDir(dir, func(e beneath.Entry) error { // the scan reports a directory that cannot be read
+		_, err := s.source.Lstat(path.Join(dir, e.Name, "daemon.token"))
+		found = found || err == nil
+		return nil
+	})
+	return found
+}
+
 // ignores reports a path that a scan leaves out. No policy can select the daemons' token.
 func (s *scope) ignores(name string, isDir bool) bool {
-	if path.Base(name) == archive.DaemonsDir || s.others[name] || s.isOutside(name, isDir) {
+	if name == archive.DaemonsDir || isDir && s.hasToken(name) || s.others[name] || s.isOutside(name, isDir) {
 		return true
 	}
 	if s.ignoresFromTop {
