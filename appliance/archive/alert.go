@@ -21,8 +21,12 @@ const (
 	AlertPurgeWaits        AlertKind = "purge_waits"         // the retention is over and the purge cannot begin
 	AlertLastCopy          AlertKind = "last_copy"           // the target's copy is absent or changed: the trash may hold the last one
 	AlertTorrentClient     AlertKind = "torrent_client"      // the daemon cannot use its torrent client
+	AlertDaemonFailed      AlertKind = "daemon_failed"       // the daemon has said that it cannot go on
 	AlertContentRoot       AlertKind = "content_root"        // a root of the daemon is not mounted
 )
+
+// DaemonFailure is the detail of AlertDaemonFailed.
+const DaemonFailure = "its daemon has failed, as it does when ransomware or a bad disk damages its files"
 
 // IsMismatch reports an alert which says that the records of a daemon and of the server have differed.
 func (k AlertKind) IsMismatch() bool {

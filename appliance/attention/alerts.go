@@ -31,6 +31,7 @@ var alertRows = map[archive.AlertKind]*condition.Condition{
 	archive.AlertRouteQuarantine: condition.RouteQuarantined,
 	archive.AlertPurgeWaits:      condition.PurgeWaits,
 	archive.AlertLastCopy:        condition.LastCopy,
+	archive.AlertDaemonFailed:    condition.DaemonOffline,
 	archive.AlertTorrentClient:   condition.TorrentClient,
 	archive.AlertContentRoot:     condition.ContentRoot,
 }

@@ -47,9 +47,10 @@ type archiveFacts struct {
 // daemonFacts are zero for a daemon that is forgotten.
 type daemonFacts struct {
 	registry.Daemon
-	away    copies.Away
-	storage registry.Alert  // about its torrent client or roots; zero without one
-	outages []notify.CaseID // of rootOutages, which reads them
+	away      copies.Away
+	storage   registry.Alert  // about its torrent client or roots; zero without one
+	hasFailed bool            // it has said so when it left
+	outages   []notify.CaseID // of rootOutages, which reads them
 	// directory is what it serves for a backup, and then also its Name, since its owner knows no other. It is zero otherwise.
 	directory archive.Directory
 }
@@ -89,6 +90,8 @@ func (v survey) archiveFacts(ctx context.Context) (*archiveFacts, error) {
 	for _, a := range f.alerts {
 		if a.Kind == archive.AlertTorrentClient || a.Kind == archive.AlertContentRoot {
 			f.daemon(a.DaemonNo).storage = a
+		} else if a.Kind == archive.AlertDaemonFailed {
+			f.daemon(a.DaemonNo).hasFailed = true
 		}
 	}
 	v.found.archive = f

@@ -50,11 +50,17 @@ func (d *daemonFacts) awaitsUpgrade() bool { return !d.Online && d.Mismatch() !=
 func (d *daemonFacts) awayKey() string { return "away-" + d.ID.String() }
 
 // offlineDaemon never lets the case of a mere source come due, since desktops are off at night. It only holds back its effects,
-// until the backup is too old or its machine is seen running.
+// until the backup is too old, its machine is seen running, or it has reported its own failure.
 func (v survey) offlineDaemon(f *archiveFacts, d *daemonFacts) {
 	c := Concern{ID: d.ID, Name: d.Name, Since: d.OfflineAt, Detail: d.CutOff}
 	if d.Refusal.Cause != "" {
 		c.Detail = "it is refused: " + d.Refusal.Why
+	}
+	if d.hasFailed {
+		c.Detail = archive.DaemonFailure
+		if d.directory.Path != "" {
+			c.Next = "signalbox folders list"
+		}
 	}
 	c.plural = "{n} archive daemons are offline: {names}"
 	if d.awaitsUpgrade() {
@@ -70,8 +76,12 @@ func (v survey) offlineDaemon(f *archiveFacts, d *daemonFacts) {
 		c.headline = d.Name + " is not backed up: its daemon has stopped, although " + d.machine() + " is running"
 		c.plural = "{n} directories are not backed up, because their daemons have stopped: {names}"
 	}
+	if d.hasFailed {
+		c.headline = d.Name + ": " + archive.DaemonFailure
+		c.plural = "{n} daemons have failed, as they do when ransomware or a bad disk damages their files: {names}"
+	}
 	for _, p := range f.onlySourceOf(d) {
-		c.pending, c.group = !isMachineUp, "sources"
+		c.pending, c.group = !isMachineUp && !d.hasFailed, "sources"
 		c.causes = append(c.causes, notify.CaseID{Condition: condition.BackupStale.Name, Key: staleKey(p)})
 	}
 	v.addCase(condition.DaemonOffline, c)

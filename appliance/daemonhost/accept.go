@@ -67,7 +67,7 @@ func acceptRoot(c *daemonconfig.Config, id string, empty bool, mark markFunc) (A
 		if err := os.MkdirAll(inner.Path, 0o700); err != nil {
 			return Accepted{}, err
 		}
-		if _, err := accept(c, inner, true, (*beneath.Root).Accept); err != nil {
+		if _, err := accept(c, inner, true, mark); err != nil {
 			return Accepted{}, err
 		}
 	}

@@ -86,6 +86,8 @@ type Host struct {
 	backups    *backups.Service
 	driver     driver // nil without a torrent client
 	streams    *streams
+	// dialer outlives the engines, and with it the token and the CA; nil with Options.Dialer.
+	dialer *archiveclient.Dialer
 }
 
 // New opens the database and the roots and builds the daemon; nothing runs yet and control is not called.
@@ -121,6 +123,11 @@ func (h *Host) open(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("open database: %w", err)
 	}
+	if h.o.Dialer == nil {
+		if h.dialer, err = newDialer(c); err != nil {
+			return err
+		}
+	}
 	return h.build(ctx, false)
 }
 
@@ -144,9 +151,7 @@ func (h *Host) build(ctx context.Context, again bool) (err error) {
 	}
 	dialer := h.o.Dialer
 	if dialer == nil {
-		if dialer, err = newDialer(c); err != nil {
-			return err
-		}
+		dialer = h.dialer
 	}
 	if h.streams, err = h.newStreams(uuid.MustParse(c.ClientID)); err != nil {
 		return err
@@ -174,7 +179,7 @@ func (h *Host) build(ctx context.Context, again bool) (err error) {
 func (h *Host) hashCache() hashcache.Cache { return h.roots.devices.Cache(daemon.HashCache(h.db)) }
 
 func newDialer(c *daemonconfig.Config) (*archiveclient.Dialer, error) {
-	return archiveclient.New(archiveclient.Options{URL: c.Control, AllowPlain: c.AllowPlain, TokenFile: c.TokenFile, CAFile: c.TLS.CAFile,
+	return archiveclient.New(archiveclient.Options{URL: c.Control, AllowPlain: c.AllowPlain, TokenFile: c.TokenFile, ClientID: c.ClientID, CAFile: c.TLS.CAFile,
 		PinSHA256: c.TLS.CertificateSHA256, ServerName: c.TLS.ServerName})
 }
 
@@ -347,6 +352,11 @@ func (h *Host) Run(ctx context.Context, ready func()) error {
 	err = h.runEngines(ctx)
 	if cause := context.Cause(ctx); err == nil && cause != nil && !errors.Is(cause, context.Canceled) {
 		err = cause
+	}
+	if err != nil && !errors.Is(err, context.Canceled) && h.dialer != nil {
+		if err := h.dialer.ReportFailure(context.WithoutCancel(ctx)); err != nil {
+			h.log.Warn().Err(err).Msg("the server could not be told that the daemon has failed")
+		}
 	}
 	return err
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/invite"
 	"signalbox/appliance/daemonconfig"
 	"signalbox/appliance/daemonhost"
@@ -145,7 +146,9 @@ func (j *join) locate(flag string) (err error) {
 	} else if st.Size() == 0 && cli.Exists(j.beside(".joining")) { // an earlier run was killed while it wrote the file
 		return os.Remove(j.file)
 	}
-	if j.existing, err = loadDaemonFile(j.file); err != nil {
+	if j.existing, err = loadDaemonFile(j.file); err != nil && j.end.takeOver && filepath.Base(filepath.Dir(filepath.Dir(j.file))) == archive.DaemonsDir {
+		return j.setAsideDamaged()
+	} else if err != nil {
 		return err
 	}
 	sameServer := j.isServerOf(j.existing)

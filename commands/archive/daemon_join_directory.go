@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -245,4 +246,15 @@ func (j *join) checkBackupEnd(ctx context.Context, c *daemonconfig.Config) error
 		}
 	}
 	return nil
+}
+
+// setAsideDamaged makes way for a new daemon. It goes one level down, where the machine's process does not try to start it.
+func (j *join) setAsideDamaged() error {
+	dir := filepath.Dir(j.file)
+	aside, err := os.MkdirTemp(filepath.Dir(dir), "damaged-")
+	if err != nil {
+		return err
+	}
+	j.Out.Say("%s cannot be read, so that daemon's files are now in %s", j.file, aside)
+	return os.Rename(dir, filepath.Join(aside, filepath.Base(dir)))
 }

@@ -70,7 +70,7 @@ run there, and waits for up to 15 minutes. Repeat the command if a step fails.`,
 	cmd.Flags().StringArrayVar(&from, "from", nil, "a destination to search for backups, [MACHINE:]PATH; may be repeated")
 	cmd.Flags().StringVar(&r.asOf, "as-of", "", "the time to go back to, for directories in which many files were replaced or removed at once")
 	cmd.Flags().Var(&cli.OneOf{Into: &r.existing, Words: []string{"keep", "replace"}}, "existing",
-		"keep or replace the files that differ from the backup; replaced ones move to .archive-control/restores")
+		"for files that differ from the backup or are not in it: keep them, or replace, which moves them to .archive-control/restores")
 	r.addSetupFlags(cmd, opts)
 	return cmd
 }
@@ -119,11 +119,11 @@ func (r *folderRecovery) recover(ctx context.Context, named []archive.Directory)
 	for _, d := range directories {
 		// The backups come first, so that an unfinished recovery is on record. The files are wanted even if they cannot be set up.
 		setupErr := r.setUpBackups(ctx, d)
-		if err := r.restore(ctx, d); ctx.Err() != nil {
+		if partial, err := r.restore(ctx, d); ctx.Err() != nil {
 			return ctx.Err()
 		} else if err != nil {
 			r.failures = append(r.failures, d.String()+": "+withHint(err))
-		} else if err := cmp.Or(r.resume(ctx, d), setupErr); err != nil {
+		} else if err := cmp.Or(r.resume(ctx, d, partial), setupErr); err != nil {
 			r.failures = append(r.failures, d.String()+" is back, but not backed up: "+withHint(err))
 		} else {
 			recovered = append(recovered, shape.Directory(d))

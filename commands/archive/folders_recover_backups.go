@@ -59,10 +59,15 @@ func (r *folderRecovery) setUpBackups(ctx context.Context, d archive.Directory) 
 }
 
 // resume turns the waiting backups on. One that could not be reached stays off if it has a later snapshot than the others, so that it
-// cannot follow a directory which lacks those files.
-func (r *folderRecovery) resume(ctx context.Context, d archive.Directory) error {
+// cannot follow a directory which lacks those files. After a restore from a partial snapshot, all other destinations stay off for that reason.
+func (r *folderRecovery) resume(ctx context.Context, d archive.Directory, partial string) error {
 	_, waiting, err := r.backupsOf(ctx, d)
 	for _, b := range waiting {
+		if partial != "" && archive.Directory(b.To).DaemonName() != partial {
+			r.failures = append(r.failures, "the restored snapshot of "+d.String()+" lacks files that "+b.To.String()+" may have; `"+d.RecoverCommand()+
+				"` compares them")
+			continue
+		}
 		isOlder := slices.ContainsFunc(waiting, func(other waitingBackup) bool {
 			return r.reaches(other.Folder) && optional.Value(other.LastSnapshotAt).Std().After(optional.Value(b.LastSnapshotAt).Std())
 		})

@@ -13,33 +13,37 @@ import (
 )
 
 // restore brings one directory back to a single snapshot, since files of two times would make a state that never was, such as a git
-// repository with an old branch.
-func (r *folderRecovery) restore(ctx context.Context, d archive.Directory) error {
+// repository with an old branch. If that snapshot lacks files, partial is the daemon that has it.
+func (r *folderRecovery) restore(ctx context.Context, d archive.Directory) (partial string, err error) {
 	all, waiting, err := r.backupsOf(ctx, d)
 	if err != nil {
-		return err
+		return "", err
 	}
 	if len(waiting) < len(all) {
 		if i := slices.IndexFunc(all, func(f shape.Folder) bool { return f.Restore != nil }); i >= 0 {
-			return &cli.ExitError{Code: cli.ExitConflict, Msg: "it is there, but has lost many files", Hint: "to bring them back, run: " + *all[i].Restore}
+			return "", &cli.ExitError{Code: cli.ExitConflict, Msg: "it is there, but has lost many files", Hint: "to bring them back, run: " + *all[i].Restore}
 		}
-		return r.offerLater(ctx, d, waiting)
+		return "", r.offerLater(ctx, d, waiting)
 	}
-	body := shape.NewRestore{Path: d.String(), AddOnly: r.existing == "keep"}
+	body := shape.NewRestore{Path: d.String(), Delete: r.existing != "keep", AddOnly: r.existing == "keep"}
 	restore, err := r.preview(ctx, &body)
-	if err == nil && restore.V.Sum().Replaced > 0 && r.existing == "" {
-		differ := human.Plural(restore.V.Sum().Replaced, "file is there already, and differs", "files are there already, and differ")
+	if all := restore.V.Sum(); err == nil && all.Replaced+all.Removed > 0 && r.existing == "" {
+		differ := human.Plural(all.Replaced+all.Removed, "file is there already, and differs", "files are there already, and differ")
 		if body.AddOnly, err = r.askToKeep(d, &restore.V, differ); body.AddOnly {
+			body.Delete = false
 			restore, err = r.preview(ctx, &body)
 		}
 	}
-	if err != nil {
-		return err
+	if err == nil {
+		err = r.apply(ctx, d, restore)
 	}
-	return r.apply(ctx, d, restore)
+	if err == nil && restore.V.Parts[0].Lacks > 0 {
+		partial = restore.V.Parts[0].From.Name
+	}
+	return partial, err
 }
 
-// offerLater is for the destinations that an earlier recovery could not reach. The directory becomes the snapshot of one, or stays.
+// offerLater is for the destinations that an earlier recovery has left waiting. The directory becomes the snapshot of one, or stays.
 func (r *folderRecovery) offerLater(ctx context.Context, d archive.Directory, waiting []waitingBackup) error {
 	for _, b := range waiting {
 		if !r.reaches(b.Folder) {
@@ -105,21 +109,18 @@ func (r *folderRecovery) preview(ctx context.Context, body *shape.NewRestore) (r
 	return restore, err
 }
 
-// askToKeep is not answered by --yes: the files may be an installer's defaults, or the user's latest work.
+// askToKeep is not answered by --yes: the files may be an installer's defaults, an intruder's, or the user's latest work.
 func (r *folderRecovery) askToKeep(d archive.Directory, restore *shape.Restore, differ string) (keep bool, err error) {
 	part := restore.Parts[0]
 	differ += " from the backup of " + r.Out.Exact(part.AsOf) + " at " + part.Holder
 	if !r.Stdio.InIsTerminal {
 		list := "signalbox versions restore " + cli.ShellQuote(d.String()) + " --from " + cli.ShellQuote(part.Holder) + " --as-of " + r.Out.Exact(part.AsOf)
-		if restore.Delete {
-			list += " --delete"
-		}
 		return false, &cli.ExitError{Code: cli.ExitUsage, Msg: differ,
-			Hint: "pass --existing replace or --existing keep; `" + list + " --dry-run --list-files` lists them"}
+			Hint: "pass --existing replace or --existing keep; `" + list + " --delete --dry-run --list-files` lists them"}
 	}
 	question := "In " + d.String() + ", " + differ + ". Take the backup's? Yours move to .archive-control/restores."
 	for _, change := range part.Changes {
-		if change.Change == "replaced" || restore.Delete {
+		if change.Change != "added" {
 			r.Out.Say("  %s: %s", change.Change, cli.OneLine(change.Path))
 		}
 	}

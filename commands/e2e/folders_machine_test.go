@@ -165,14 +165,13 @@ func TestOneCommandRecoversAMachineFromItsBackupDisk(t *testing.T) {
 	r.says("signalbox folders recover --machine desk", "--from")
 	recovery := "signalbox folders recover --machine desk --separate-disks --from " + r.usb
 	r.says(recovery, "desk:"+r.home+"/Notes", "--yes")
-	r.says("test ! -e Notes && "+recovery+" --yes", "1 directory is back", "1 file is there already", "--existing")
+	r.says("test ! -e Notes && "+recovery+" --yes", "1 directory is back", "2 files are there already", "--existing")
 	r.has("Mail/inbox", "an installer's default")
 	r.says("signalbox status", "was left disabled")
 	r.says(recovery+" --yes --existing replace", "2 directories are back")
 	r.has("Mail/inbox", "mail")
-	r.has("Mail/drafts", "written before the recovery")
+	r.says("test ! -e Mail/drafts && grep -rh written Mail/.archive-control/restores", "written before the recovery")
 	r.matches(old+"/Notes", "Notes")
-	r.says("rm Mail/drafts")
 	r.areSafe(2)
 	if after := r.inodes(r.usb); after != before {
 		t.Errorf("the copies were written again:\n%s\nare now\n%s", before, after)

@@ -136,3 +136,31 @@ func TestVerifyFindsAnOverwrittenFileThatHasATwin(t *testing.T) {
 	r.stopDaemons(r.home)
 	r.says("cd "+r.usb+"/*/Photos && printf X | dd of=twin/a.jpg conv=notrunc && signalbox snapshots verify .", "corrupt: twin/a.jpg", "is damaged")
 }
+
+func TestARecoveryPassesOverAFullDestinationOrAsks(t *testing.T) {
+	needs.WholeSuite(t)
+	r := newPhotosRig(t)
+	_, unplug, plug := r.withSecondDisk()
+	r.says("signalbox folders update Photos --keep-free 1000TiB --to "+r.usb, "is changed")
+	r.write("Photos/2026/new.jpg", "only on the second disk")
+	r.says("signalbox folders run", "no space")
+	// The full destination gets the latest snapshot, since a rename needs no room.
+	unplug()
+	r.says("mv Photos/loose.jpg Photos/renamed.jpg; signalbox folders run; mv Photos/renamed.jpg Photos/loose.jpg")
+	plug()
+	r.says("signalbox folders run; rm -r Photos; signalbox folders run")
+	recovery := "signalbox folders recover --separate-disks --yes"
+	r.says(recovery+" && echo complete", "complete")
+	r.has("Photos/2026/new.jpg", "only on the second disk")
+
+	// Now each destination has something that the other lacks.
+	r.says("signalbox folders run")
+	unplug()
+	r.says("mv Photos/loose.jpg Photos/renamed.jpg; signalbox folders run; rm -r Photos; signalbox folders run")
+	plug()
+	r.says("signalbox folders run")
+	hint := printed(r.says(recovery, "lacks files that"), "signalbox folders recover '")
+	r.has("Photos/renamed.jpg", "Photos/loose.jpg")
+	r.says(printed(r.says(hint+" --yes", "--existing"), "signalbox versions restore"), "2026/new.jpg")
+	r.says("signalbox status", "was left disabled")
+}

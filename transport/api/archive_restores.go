@@ -64,7 +64,7 @@ func showRestore(r *backups.Restore) shape.Restore {
 		problems, _ := p.Sentences()
 		v := p.Preview
 		out.Parts = append(out.Parts, shape.RestorePart{Name: p.Name, From: peer(p.From), To: peer(p.To), Root: p.Root, Holder: p.Holder, Into: p.Into,
-			AsOf: shape.Time(p.AsOf), Added: v.Added,
+			AsOf: shape.Time(p.AsOf), Lacks: p.Lacks, Added: v.Added,
 			Replaced: v.Replaced, Removed: v.Removed, Touched: v.Touched, Bytes: v.Bytes, Changes: each(v.First, showRestoreChange), Problems: texts(problems)})
 	}
 	return out

@@ -17,6 +17,7 @@ import (
 	"net/url"
 	"os"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/gorilla/websocket"
@@ -40,6 +41,8 @@ type Options struct {
 	AllowPlain bool
 	// TokenFile holds the shared token. It is read at each dial; others than its owner must have no right to it.
 	TokenFile string
+	// ClientID names the daemon in ReportFailure; empty: nothing is reported.
+	ClientID string
 	// CAFile is a PEM file with the roots to trust instead of the system's.
 	CAFile string
 	// PinSHA256 pins control's certificate: the SHA-256 of its DER form, 64 hex digits. Names and roots do not count then.
@@ -52,8 +55,9 @@ type Options struct {
 
 // Dialer dials control. It is safe for concurrent use.
 type Dialer struct {
-	o   Options
-	tls *tls.Config
+	o         Options
+	tls       *tls.Config
+	lastToken atomic.Pointer[secret.Text]
 }
 
 var _ daemon.Dialer = (*Dialer)(nil)
@@ -160,8 +164,10 @@ func readToken(file string) (secret.Text, error) {
 func (d *Dialer) Dial(ctx context.Context) (daemon.Conn, error) {
 	token, err := readToken(d.o.TokenFile)
 	if err != nil {
+		_ = d.ReportFailure(ctx) // the next dial tries again
 		return nil, err
 	}
+	d.lastToken.Store(&token)
 	ws, err := d.socket(ctx, d.o.URL, Subprotocol, nil, 4<<10)
 	if err != nil {
 		return nil, err

@@ -2,11 +2,9 @@ package archiveclient
 
 import (
 	"context"
-	"encoding/base64"
 	"errors"
 	"io"
 	"net"
-	"net/http"
 	"net/url"
 	"strings"
 	"sync/atomic"
@@ -33,8 +31,7 @@ func (d *Dialer) DialRelay(ctx context.Context, daemonID uuid.UUID, routeID stri
 		return nil, err
 	}
 	address := strings.TrimSuffix(d.o.URL, "/") + "/relay?" + url.Values{"daemon": {daemonID.String()}, "route": {routeID}}.Encode()
-	header := http.Header{"Authorization": {"Bearer " + base64.RawURLEncoding.EncodeToString([]byte(token.Reveal()))}}
-	ws, err := d.socket(ctx, address, relaySubprotocol, header, relayMessage)
+	ws, err := d.socket(ctx, address, relaySubprotocol, bearer(token), relayMessage)
 	if err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/rs/zerolog"
 
 	"signalbox/appliance/archive"
@@ -39,6 +40,7 @@ type Registry interface {
 	Register(ctx context.Context, q registry.Request, token []byte) (*registry.Registration, *registry.Refusal)
 	Attach(link archive.Link, s registry.Sender) bool
 	Detach(link archive.Link)
+	NoteFailure(ctx context.Context, daemon uuid.UUID, token []byte) error
 	Heartbeat(ctx context.Context, link archive.Link, hb *pb.Heartbeat) (*pb.HeartbeatAck, error)
 	Liveness() registry.Liveness
 }
@@ -156,8 +158,11 @@ func New(group *session.Group, s Services) *Server {
 	return v
 }
 
-// Routes registers the endpoint.
-func (v *Server) Routes(mux transport.Router) { mux.Handle("GET "+Path, v) }
+// Routes registers the endpoints.
+func (v *Server) Routes(mux transport.Router) {
+	mux.Handle("GET "+Path, v)
+	mux.Handle("POST "+Path+"/failure", http.HandlerFunc(v.serveFailure))
+}
 
 // ServeHTTP upgrades the request. What is wrong after that is told by a close code.
 func (v *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {

@@ -65,6 +65,7 @@ type RestorePart struct {
 	Holder   string          `json:"holder" doc:"The destination or daemon that it comes from"`
 	Into     string          `json:"into" doc:"The directory, or else the daemon and its root"`
 	AsOf     Time            `json:"as_of" doc:"The time of the snapshot"`
+	Lacks    uint64          `json:"lacks" doc:"Paths that the snapshot has in an earlier version or not at all, as when its disk was full"`
 	Added    uint64          `json:"added"`
 	Replaced uint64          `json:"replaced"`
 	Removed  uint64          `json:"removed"`

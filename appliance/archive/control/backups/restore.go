@@ -97,6 +97,8 @@ type Part struct {
 	Name string `json:"name"`
 	Path string `json:"path"`
 	Origin
+	// Lacks counts the paths that the snapshot has in an earlier version, or not at all.
+	Lacks uint64 `json:"lacks,omitempty"`
 	// Spares are at the other destinations. One with the same tree takes over if the origin turns out to be damaged.
 	Spares []Origin `json:"spares,omitempty"`
 	To     Peer     `json:"to"`

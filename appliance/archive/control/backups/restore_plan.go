@@ -74,7 +74,7 @@ func (s *Service) Plan(ctx context.Context, q Request) (*Restore, error) {
 		if why := from.GetWarning(); why != "" {
 			r.Warnings = append(r.Warnings, "a part of the history was passed over, so there may have been a later version: "+why)
 		}
-		if later := slices.MaxFunc(copies, byTime); byTime(later, from) > 0 {
+		if later := slices.MaxFunc(copies, byTime); byTime(later, from) > 0 && !from.hasStateOf(later) {
 			r.Warnings = append(r.Warnings, fmt.Sprintf("%s has a later snapshot of %s, which may be damaged or empty; `--from %s` takes that",
 				later.daemon.Name, name, human.ShellWord(later.daemon.Name)))
 		}
@@ -103,16 +103,26 @@ func choose(name string, copies []response, isEarlier bool) (response, error) {
 	return best(copies, isEarlier), nil
 }
 
-// best has the latest snapshot, but one with known damage or without files only if there is no other.
+// best has the latest snapshot, but one with known damage or without files only if there is no other. Of two that were sent the same
+// state, it is the one that had room for all of it.
 func best(copies []response, isEarlier bool) response {
 	rank := func(r response) int {
 		b := r.backup
 		if r.GetSnapshots()[0].GetFiles() == 0 || b != nil && (b.Problems[damaged].Count > 0 || isEarlier && b.lostVersions().Count > 0) {
 			return 0
 		}
-		return 1
+		if !isEarlier && slices.ContainsFunc(copies, func(other response) bool { return other.hasStateOf(r) }) {
+			return 1
+		}
+		return 2
 	}
 	return slices.MaxFunc(copies, func(a, b response) int { return cmp.Or(rank(a)-rank(b), byTime(a, b)) })
+}
+
+// hasStateOf reports that a backup has all of the state of which another has only a part.
+func (r response) hasStateOf(other response) bool {
+	a, b := r.backup, other.backup
+	return a != nil && b != nil && a.isCurrent() && !b.isCurrent() && a.Taken.State == b.Scanned.State
 }
 
 func byTime(a, b response) int {
@@ -129,7 +139,7 @@ func (r response) origin() Origin {
 }
 
 func (s *Service) partOf(ctx context.Context, c *catalog, from response, q Request) (*Part, error) {
-	p := &Part{Name: from.fullPath(from.GetPath()), Path: from.GetPath(), Origin: from.origin()}
+	p := &Part{Name: from.fullPath(from.GetPath()), Path: from.GetPath(), Origin: from.origin(), Lacks: from.GetSnapshots()[0].GetUnread()}
 	to, err := s.homeOf(c, from.held, q.To)
 	if err != nil {
 		return nil, err

@@ -111,7 +111,7 @@ func (s *Service) StatusesIn(tx store.Reader, activity Activity) ([]Status, erro
 		}
 		j.sharing, _, err = copies.SameDisk(tx, copies.DaemonRoot{Daemon: b.From.ID, Root: b.SourceRoot}, copies.DaemonRoot{Daemon: b.Target, Root: b.TargetRoot})
 		if err == nil {
-			err = j.readMark(tx)
+			err = j.readAlerts(tx)
 		}
 		list[i] = j.status()
 	}
@@ -129,7 +129,8 @@ type judge struct {
 	restore  uuid.UUID // that writes into the source
 	findings []Finding
 	// isUnmarked: the source counts as away although it has files.
-	isUnmarked bool
+	isUnmarked      bool
+	sourceHasFailed bool
 }
 
 func (j *judge) status() Status {

@@ -85,6 +85,8 @@ func (j *judge) unreachable() {
 	switch refused := j.refused(); {
 	case refused.State != "":
 		j.findings = append(j.findings, refused)
+	case j.sourceHasFailed:
+		j.add(AtRisk, "", j.whyAwayCommand(), "%s", archive.DaemonFailure)
 	case j.isUnmarked:
 		j.add(AtRisk, "", j.whyAwayCommand(), "the directory has lost its .archive-control, or it is another disk")
 	case j.From.Away.Disk:
@@ -133,6 +135,9 @@ func (j *judge) advice() (list []string) {
 	d := j.Policy.Directories
 	if d == nil {
 		return nil
+	}
+	if j.sourceHasFailed {
+		return []string{"its log on " + d.From.Machine + " says why; if its files are damaged, remove the cause and run: signalbox folders recover " + d.From.Machine + ":"}
 	}
 	if about := d.From.String() + ": "; j.isUnmarked {
 		list = append(list, about+"if it is the same directory, also after ransomware, run on "+d.From.Machine+": "+d.From.AcceptCommand(), about+d.From.IfDeleted())
@@ -196,12 +201,22 @@ func (j *judge) awayAdvice(d *Directories) (list []string) {
 	return list
 }
 
-// readMark takes from the source's last report why it is away.
-func (j *judge) readMark(tx store.Reader) error {
-	if !j.From.Away.Disk {
+// readAlerts takes from the source's last reports why it is away.
+func (j *judge) readAlerts(tx store.Reader) error {
+	if j.From.No == 0 || j.isReady(j.From) {
 		return nil
 	}
-	alerts, err := registry.SelectAlerts(tx, registry.AlertFilter{DaemonNo: j.From.No, Kind: archive.AlertContentRoot, Limit: 1})
-	j.isUnmarked = len(alerts) > 0 && slices.ContainsFunc(archive.SplitRootProblems(alerts[0].Detail), func(p archive.RootProblem) bool { return p.IsUnmarked })
+	alerts, err := registry.SelectAlerts(tx, registry.AlertFilter{DaemonNo: j.From.No, Limit: maxAlerts})
+	for _, a := range alerts {
+		switch a.Kind {
+		case archive.AlertDaemonFailed:
+			j.sourceHasFailed = true
+		case archive.AlertContentRoot:
+			j.isUnmarked = j.From.Away.Disk && slices.ContainsFunc(archive.SplitRootProblems(a.Detail), func(p archive.RootProblem) bool { return p.IsUnmarked })
+		}
+	}
 	return err
 }
+
+// maxAlerts is more than a daemon has about itself. Those about its jobs are older, since it runs none while it is away.
+const maxAlerts = 20

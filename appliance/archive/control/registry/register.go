@@ -102,6 +102,9 @@ func (r *Registry) Register(ctx context.Context, q Request, token []byte) (*Regi
 		if err != nil {
 			return err
 		}
+		if err := r.ClearAlert(tx, archive.AlertDaemonFailed, d.No, 0); err != nil {
+			return err
+		}
 		link := r.link(&d)
 		cursors, err := r.tellRegistered(tx, link, req.ActiveJobs, found)
 		if err != nil {

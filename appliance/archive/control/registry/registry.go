@@ -206,6 +206,20 @@ func (r *Registry) Detach(link archive.Link) {
 	}
 }
 
+// NoteFailure records that a daemon cannot go on, until it registers again. Otherwise it would pass for a machine that is off.
+func (r *Registry) NoteFailure(ctx context.Context, id uuid.UUID, token []byte) error {
+	if !r.Authentic(token) {
+		return fault.New(fault.Unauthenticated, "the token is not the one this server accepts")
+	}
+	return r.store.Update(ctx, "archive.failure", func(tx *store.Tx) error {
+		d, err := byID(tx, id)
+		if err != nil {
+			return err
+		}
+		return r.RaiseAlert(tx, archive.AlertDaemonFailed, d.No, 0, archive.DaemonFailure)
+	})
+}
+
 // Daemons returns all daemons by name.
 func (r *Registry) Daemons(ctx context.Context) (list []Daemon, err error) {
 	err = r.store.View(ctx, func(tx store.Reader) error {
