@@ -3,10 +3,14 @@ package e2e
 import (
 	"fmt"
 	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/transport/archiveclient"
 )
 
 // twoDirectories backs up two directories of one machine to one destination.
@@ -52,4 +56,30 @@ func TestASourceThatStopsOnARunningMachineIsReported(t *testing.T) {
 	r.tells(alerts, "desk:/docs is not backed up: its daemon has stopped, although desk is running")
 	both[0].Start()
 	r.tells(alerts, "Resolved: archive daemon desk:/docs is online again")
+}
+
+func TestASourceThatHasFailedIsNotTakenForASleepingOne(t *testing.T) {
+	r, s := backedUp(t, `echo first > cv.txt`)
+	alerts := r.catchAll()
+	report := func(tokenFile string) error {
+		dialer := testkit.Must(archiveclient.New(archiveclient.Options{URL: s.Config.Control, TokenFile: tokenFile, ClientID: s.Config.ClientID}))
+		testkit.Must(dialer.Dial(t.Context())).Close(1000, "")
+		return dialer.ReportFailure(t.Context())
+	}
+	other := filepath.Join(t.TempDir(), "token")
+	must(t, os.WriteFile(other, []byte(strings.Repeat("t", 40)), 0o600))
+	if report(other) == nil {
+		t.Error("a stranger's report is taken")
+	}
+	r.goesOffline(s.machine)
+	r.passes(10 * time.Minute)
+	alerts.got("all")
+
+	must(t, report(s.Config.TokenFile))
+	r.tells(alerts, "desk:/docs: its daemon has failed")
+	s.Start()
+	r.tells(alerts, "Resolved: archive daemon desk:/docs is online again")
+	if n := r.Count(`SELECT count(*) FROM archive_alerts WHERE kind = 'daemon_failed' AND cleared_at IS NULL`); n != 0 {
+		t.Error("the failure is still open")
+	}
 }
