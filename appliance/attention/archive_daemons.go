@@ -23,7 +23,7 @@ func (v survey) daemons(_ context.Context, f *archiveFacts) error {
 	now := v.src.Clock.Now()
 	for _, d := range f.daemons {
 		switch {
-		case d.away.Allowed == 0 && !d.Online:
+		case (d.away.Allowed == 0 || d.hasFailed) && !d.Online:
 			v.offlineDaemon(f, d)
 		case d.away.Allowed > 0 && !d.away.Since.IsZero() && !d.away.Excused(now) && d.away.InUse:
 			c := Concern{Key: d.awayKey(), ID: d.ID, Name: d.Name, Since: d.away.Since, Detail: "it may be away for " + human.FlooredSpan(d.away.Allowed)}

@@ -130,7 +130,7 @@ var (
 		Name: "daemon_offline", Level: Waiting, Scope: Archive, Of: "daemon", Trigger: "daemon_offline", Timing: WithCause, AllClear: true,
 		Title:  "archive daemon {id} is offline",
 		Remedy: "signalbox daemons show {id}",
-		Cause:  "a daemon is offline and not forgotten; for one that is only a policy's source, `needs_attention` rules get `backup_stale` instead",
+		Cause:  "a daemon is offline and not forgotten; for one that is only a policy's source, `needs_attention` rules get `backup_stale` instead, unless it has reported its own failure",
 	})
 	AwayTooLong = declare(Condition{
 		Name: "away_too_long", Level: Waiting, Scope: Archive, Of: "daemon", Reminds: true,

@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/transport/api/shape"
 	"signalbox/transport/archiveclient"
 )
 
@@ -61,25 +62,43 @@ func TestASourceThatStopsOnARunningMachineIsReported(t *testing.T) {
 func TestASourceThatHasFailedIsNotTakenForASleepingOne(t *testing.T) {
 	r, s := backedUp(t, `echo first > cv.txt`)
 	alerts := r.catchAll()
-	report := func(tokenFile string) error {
-		dialer := testkit.Must(archiveclient.New(archiveclient.Options{URL: s.Config.Control, TokenFile: tokenFile, ClientID: s.Config.ClientID}))
-		testkit.Must(dialer.Dial(t.Context())).Close(1000, "")
-		return dialer.ReportFailure(t.Context())
-	}
 	other := filepath.Join(t.TempDir(), "token")
 	must(t, os.WriteFile(other, []byte(strings.Repeat("t", 40)), 0o600))
-	if report(other) == nil {
+	if s.reportFailure(t, other) == nil {
 		t.Error("a stranger's report is taken")
 	}
 	r.goesOffline(s.machine)
 	r.passes(10 * time.Minute)
 	alerts.got("all")
 
-	must(t, report(s.Config.TokenFile))
+	must(t, s.reportFailure(t, s.Config.TokenFile))
 	r.tells(alerts, "desk:/docs: its daemon has failed")
 	s.Start()
 	r.tells(alerts, "Resolved: archive daemon desk:/docs is online again")
 	if n := r.Count(`SELECT count(*) FROM archive_alerts WHERE kind = 'daemon_failed' AND cleared_at IS NULL`); n != 0 {
 		t.Error("the failure is still open")
 	}
+}
+
+func TestADestinationThatHasFailedIsNotTakenForADiskInItsDrawer(t *testing.T) {
+	r, _ := backedUp(t, `echo first > cv.txt`)
+	r.changePolicy("desk.docs", func(rule *shape.PolicyRule) { rule.MaxAwaySeconds = 30 * 86400 })
+	alerts := r.catchAll()
+	r.goesOffline(r.to.machine)
+	r.passes(10 * time.Minute)
+	alerts.got("all")
+
+	must(t, r.to.reportFailure(t, r.to.Config.TokenFile))
+	r.tells(alerts, "nas:/backup: its daemon has failed")
+	r.are("at_risk: at the destination, its daemon has failed")
+	r.to.Start()
+	r.tells(alerts, "Resolved: archive daemon nas:/backup is online again")
+	r.are(verified)
+}
+
+// reportFailure does what the daemon's process does when it cannot go on.
+func (s *backupEnd) reportFailure(t *testing.T, tokenFile string) error {
+	dialer := testkit.Must(archiveclient.New(archiveclient.Options{URL: s.Config.Control, TokenFile: tokenFile, ClientID: s.Config.ClientID}))
+	testkit.Must(dialer.Dial(t.Context())).Close(1000, "")
+	return dialer.ReportFailure(t.Context())
 }

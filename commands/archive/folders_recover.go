@@ -38,8 +38,8 @@ func newFoldersRecoverCommand(opts *cli.Options) *cobra.Command {
 		Use:   "recover [[MACHINE:][DIRECTORY]...]",
 		Short: "Bring back all directories of a machine after a dead disk, and go on backing them up",
 		Long: `Bring back all directories of a machine, or those named, after a dead disk or a reinstall. It creates the missing ones, adds the
-missing files from their latest backups, and resumes the backups with their history. If files are there that differ from the backup,
-as after a reinstall, it lists them and asks.
+missing files from their latest backups, and resumes the backups with their history. If files are there that differ from the backup
+or are not in it, as after a reinstall or ransomware, it asks whether to move them aside.
 
 Mount the new disk first. If the server is new too, name the destination with --from. For another machine it prints one command to
 run there, and waits for up to 15 minutes. Repeat the command if a step fails.`,

@@ -48,19 +48,26 @@ func TestRansomwareThatDestroysTheDaemonIsReportedAndUndone(t *testing.T) {
 			}
 			desk.write("Documents/a/cv.txt", "the cv")
 			desk.write("Documents/todo.txt", "milk")
-			atNAS("add desk:" + desk.home + "/Documents --to " + onAnotherDevice(t, server.dir))
-			nas.areSafe(1)
-			desk.says("cp -a Documents " + good)
+			desk.write("Photos/a.jpg", "a picture")
+			disk := onAnotherDevice(t, server.dir)
+			for _, dir := range []string{"Documents", "Photos"} {
+				atNAS("add desk:" + desk.home + "/" + dir + " --to " + disk)
+			}
+			nas.areSafe(2)
+			desk.says("cp -a Documents Photos " + good)
 
 			encrypt(t, desk.home, suffix)
 			nas.awaits("signalbox folders list --rescan", "its daemon has failed")
 			nas.says("signalbox folders list", "at risk", "signalbox folders recover desk:")
 			nas.awaits("signalbox status --json", "its daemon has failed")
 
-			nas.awaits("signalbox daemons list | grep desk", "offline")
+			nas.awaits("signalbox daemons list | grep -c 'desk.*offline'", "2")
 			atNAS("recover desk: --yes --existing replace")
 			desk.matches(good+"/Documents", "Documents")
-			nas.areSafe(1)
+			desk.matches(good+"/Photos", "Photos")
+			nas.areSafe(2)
+			desk.onlyProcess()
+			nas.awaits("signalbox status", "All clear")
 		})
 	}
 }

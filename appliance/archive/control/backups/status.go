@@ -129,8 +129,9 @@ type judge struct {
 	restore  uuid.UUID // that writes into the source
 	findings []Finding
 	// isUnmarked: the source counts as away although it has files.
-	isUnmarked      bool
-	sourceHasFailed bool
+	isUnmarked bool
+	// A daemon that has failed has said so, unlike one whose machine is off.
+	sourceHasFailed, targetHasFailed bool
 }
 
 func (j *judge) status() Status {

@@ -87,6 +87,8 @@ func (j *judge) unreachable() {
 		j.findings = append(j.findings, refused)
 	case j.sourceHasFailed:
 		j.add(AtRisk, "", j.whyAwayCommand(), "%s", archive.DaemonFailure)
+	case j.targetHasFailed:
+		j.add(AtRisk, "", "", "at the destination, %s; its log on %s says why", archive.DaemonFailure, j.targetMachine())
 	case j.isUnmarked:
 		j.add(AtRisk, "", j.whyAwayCommand(), "the directory has lost its .archive-control, or it is another disk")
 	case j.From.Away.Disk:
@@ -201,22 +203,18 @@ func (j *judge) awayAdvice(d *Directories) (list []string) {
 	return list
 }
 
-// readAlerts takes from the source's last reports why it is away.
-func (j *judge) readAlerts(tx store.Reader) error {
-	if j.From.No == 0 || j.isReady(j.From) {
-		return nil
-	}
-	alerts, err := registry.SelectAlerts(tx, registry.AlertFilter{DaemonNo: j.From.No, Limit: maxAlerts})
-	for _, a := range alerts {
-		switch a.Kind {
-		case archive.AlertDaemonFailed:
-			j.sourceHasFailed = true
-		case archive.AlertContentRoot:
-			j.isUnmarked = j.From.Away.Disk && slices.ContainsFunc(archive.SplitRootProblems(a.Detail), func(p archive.RootProblem) bool { return p.IsUnmarked })
+// readAlerts takes from the daemons' last reports why they are away.
+func (j *judge) readAlerts(tx store.Reader) (err error) {
+	open := func(m *batch.Machine, kind archive.AlertKind) (found []registry.Alert) {
+		if err == nil && m.No != 0 && !j.isReady(m) {
+			found, err = registry.SelectAlerts(tx, registry.AlertFilter{DaemonNo: m.No, Kind: kind, Limit: 1})
 		}
+		return found
+	}
+	j.sourceHasFailed = len(open(j.From, archive.AlertDaemonFailed)) > 0
+	j.targetHasFailed = len(open(j.To, archive.AlertDaemonFailed)) > 0
+	for _, a := range open(j.From, archive.AlertContentRoot) {
+		j.isUnmarked = j.From.Away.Disk && slices.ContainsFunc(archive.SplitRootProblems(a.Detail), func(p archive.RootProblem) bool { return p.IsUnmarked })
 	}
 	return err
 }
-
-// maxAlerts is more than a daemon has about itself. Those about its jobs are older, since it runs none while it is away.
-const maxAlerts = 20
