@@ -5,7 +5,7 @@ GO      ?= go
 VERSION ?= $(shell sh deploy/package/version.sh)
 GOBUILD := $(GO) build -ldflags '-s -w -X main.version=$(VERSION)'
 SOURCES := $(shell find main.go appliance commands store transport -name testdata -prune -o -type f -print) \
-  go.mod go.sum schema.sql config.example.toml VERSION
+  go.mod go.sum schema.sql config.example.toml VERSION deploy/signalbox-celery/signalbox_celery.py
 
 # Tests and tools use the flags of the release build, so that each dependency is compiled once.
 # The linker strips debug information, so the compiler need not produce it.

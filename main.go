@@ -18,6 +18,9 @@ var schema string
 //go:embed config.example.toml
 var exampleConfig string
 
+//go:embed deploy/signalbox-celery/signalbox_celery.py
+var celeryModule string
+
 //go:embed VERSION
 var sourceVersion string
 
@@ -27,6 +30,7 @@ var version string
 func init() { commands.FallBackToPublicRoots() }
 
 func main() {
-	assets := cli.Assets{Schema: schema, ExampleConfig: exampleConfig, Version: cmp.Or(version, strings.TrimSpace(sourceVersion))}
+	assets := cli.Assets{Schema: schema, ExampleConfig: exampleConfig, CeleryModule: celeryModule,
+		Version: cmp.Or(version, strings.TrimSpace(sourceVersion))}
 	os.Exit(commands.Execute(context.Background(), os.Args[1:], cli.SystemStdio(), assets))
 }

@@ -14,6 +14,7 @@ import (
 type Assets struct {
 	Schema        string // schema.sql
 	ExampleConfig string // config.example.toml
+	CeleryModule  string // signalbox_celery.py
 	Version       string // empty: taken from the build information
 }
 

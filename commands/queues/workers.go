@@ -19,7 +19,7 @@ func NewWorkersCommand(opts *cli.Options) *cobra.Command {
 	cmd.Example = `  signalbox workers
   signalbox workers --queue mail --state online --json
   signalbox workers show web@vm`
-	cmd.AddCommand(newWorkersListCommand(opts), newWorkersShowCommand(opts))
+	cmd.AddCommand(newWorkersListCommand(opts), newWorkersShowCommand(opts), newWorkersModuleCommand(opts))
 	return cmd
 }
 
