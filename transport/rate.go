@@ -78,6 +78,16 @@ func (b *RateBucket) Allow(key string) error {
 	return nil
 }
 
+// Refund takes back the key's newest hit, for a caller that has turned out to be no stranger.
+func (b *RateBucket) Refund(key string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if e, known := b.keys[key[:min(len(key), maxRateKeyLen)]]; known {
+		h := e.Value.(*hits)
+		h.n = max(h.n-1, 0)
+	}
+}
+
 // expire drops the keys whose newest hit has left the window. It runs under b.mu.
 func (b *RateBucket) expire(now time.Duration) {
 	for e := b.used.Front(); e != nil; e = b.used.Front() {

@@ -191,7 +191,7 @@ type Agent struct {
 	CommitDelay Duration `toml:"commit_delay"`
 	// RateLimits turns the rate buckets on.
 	RateLimits bool `toml:"rate_limits"`
-	// ConnectRateLimit is WS connects and long-poll requests per client address and 60 s (agents I.1).
+	// ConnectRateLimit is WS connects and long-poll requests of strangers per client address and 60 s (agents I.1).
 	ConnectRateLimit int `toml:"connect_rate_limit"`
 	// BulkRateLimit is bulk actions per client address and 60 s (agents I.1).
 	BulkRateLimit int `toml:"bulk_rate_limit"`

@@ -93,7 +93,7 @@ func bindAgentSessions(a *Agent) []binding {
 			"Turns the rate limits per client address on.",
 			"Turn it off for load tests, or when a proxy in front limits already."),
 		key("agent.connect_rate_limit", intValue{&a.ConnectRateLimit, 1, 1000000},
-			"WebSocket connects and long-poll requests together, per client address and 60 s.",
+			"WebSocket connects, and long-poll requests without a valid token, per client address and 60 s.",
 			"Raise it when many workers share one address."),
 		key("agent.bulk_rate_limit", intValue{&a.BulkRateLimit, 1, 1000000},
 			"Bulk actions per client address and 60 s.",

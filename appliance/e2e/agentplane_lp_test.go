@@ -323,6 +323,27 @@ func TestAbandonedPollClaimsNothing(t *testing.T) {
 	wantCommands(t, got, err, issued.ID)
 }
 
+func TestTheRateLimitCarriesABusyAgentAndStopsStrangers(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t, frozen())
+	m := s.Mint("busy")
+	limit := config.Default().Agent.ConnectRateLimit
+	for i := range 2 * limit {
+		if r := request(t, s, "GET", commandsPath+"?max_frames=0", "", "Authorization", bearer(m)); r.status != http.StatusOK {
+			t.Fatalf("request %d of the agent: %d %s", i, r.status, r.body)
+		}
+	}
+	for i := range limit + 1 {
+		want := http.StatusUnauthorized
+		if i == limit {
+			want = http.StatusTooManyRequests
+		}
+		if r := request(t, s, "GET", commandsPath+"?max_frames=0", "", "Authorization", "Bearer x"); r.status != want {
+			t.Fatalf("request %d of a stranger: %d, want %d", i, r.status, want)
+		}
+	}
+}
+
 // Agents F.3: of several reasons to refuse a request the first in order is told, and none of them makes a session.
 func TestOrderOfRefusals(t *testing.T) {
 	s := appliancetest.Start(t, frozen(), configure(func(c *config.Config) {

@@ -133,8 +133,14 @@ func (l *LongPoll) guarded(serve func(http.ResponseWriter, *http.Request) error)
 	}
 }
 
+// authenticate leaves only strangers in the rate bucket: a busy agent makes a request for nearly each event.
 func (l *LongPoll) authenticate(r *http.Request) (agent.Identity, error) {
-	return l.gate.authenticate(r.Context(), callerOf(r), false)
+	c := callerOf(r)
+	id, err := l.gate.authenticate(r.Context(), c, false)
+	if err == nil {
+		l.gate.Bucket.Refund(transport.AddrKey(c.addr))
+	}
+	return id, err
 }
 
 // lease finds or makes the session of the request's nonce. The caller releases it.
