@@ -16,7 +16,7 @@ const (
 	maxLazyBytes  = 256 << 10
 )
 
-// Lazy is the lane for reports that nobody is told are stored, and that mostly repeat the last one, like heartbeats. Its
+// Lazy is the lane for reports that mostly repeat the last one, like heartbeats. Its
 // transactions are like any other, except that Tx.Refresh and Tx.ExecLazily write to memory. A transaction that changes nothing
 // else does not touch the disk. What waits in memory is stored before the next plain Update, with the next change of a
 // row, after MaxLazyAge, and by Close.
@@ -30,6 +30,9 @@ func (l LazyLane) Update(ctx context.Context, op string, fn func(*Tx) error) err
 	w := l.db.writer
 	return w.send(ctx, w.queue, w.newRequest(op, fn, nil, true))
 }
+
+// View is DB.View.
+func (l LazyLane) View(ctx context.Context, fn func(Reader) error) error { return l.db.View(ctx, fn) }
 
 // Defer is DB.Defer in this lane.
 func (l LazyLane) Defer(op string, delay time.Duration, fn func(*Tx) error) Deferred {

@@ -236,13 +236,14 @@ func setAgentOffline(tx *store.Tx, agentNo int64, connectedAt time.Time) error {
 	return err
 }
 
+var stillOnline = store.NewRefresher("agents", "last_seen_at", `agent_no = ?2 AND state = 'online'`+inActiveProject)
+
 // touchAgent records that a live agent of an active project was heard now, and reports whether that brought it online.
 func touchAgent(tx *store.Tx, agentNo int64) (promoted bool, err error) {
-	res, err := tx.Exec(`UPDATE agents SET last_seen_at = ? WHERE agent_no = ? AND state = 'online'`+inActiveProject, tx.Now(), agentNo)
-	if err != nil || res.RowsAffected() > 0 {
+	if wasOnline, err := tx.Refresh(stillOnline, tx.Now(), agentNo); err != nil || wasOnline {
 		return false, err
 	}
-	res, err = tx.Exec(`UPDATE agents SET state = 'online', offline_since = NULL,
+	res, err := tx.Exec(`UPDATE agents SET state = 'online', offline_since = NULL,
 		last_seen_at = ? WHERE agent_no = ?`+inActiveProject, tx.Now(), agentNo)
 	return res.RowsAffected() > 0, err
 }

@@ -41,6 +41,7 @@ type AgentSample struct {
 type DirectoryOptions struct {
 	OfflineTimeout time.Duration // silence after which an agent is offline; 0 is 30 s
 	StalePruneDays int           // days offline after which an agent is revoked; 0 never prunes
+	Lazy           store.Lane    // for signs of life; nil is the store itself
 }
 
 // Directory keeps agents and their liveness, and says which agent a token proves. Its methods are safe
@@ -58,6 +59,9 @@ func NewDirectory(st store.Lane, secrets access.SecretSet, log *audit.Log, hub *
 	opts DirectoryOptions) *Directory {
 	if opts.OfflineTimeout <= 0 {
 		opts.OfflineTimeout = 30 * time.Second
+	}
+	if opts.Lazy == nil {
+		opts.Lazy = st
 	}
 	return &Directory{st: st, secrets: secrets, log: log, hub: hub, opts: opts}
 }

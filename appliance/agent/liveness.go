@@ -85,7 +85,7 @@ func (d *Directory) ResetWorkers(ctx context.Context) (n int, err error) {
 // TouchLongPoll records that a verified frame came over long-poll (agents F.5): the agent was heard now, and is
 // online whatever it was before. A revoked agent, or one of an archived project, stays as it is.
 func (d *Directory) TouchLongPoll(ctx context.Context, p Peer) error {
-	return d.st.Update(ctx, "touch agent", func(tx *store.Tx) error {
+	return d.opts.Lazy.Update(ctx, "touch agent", func(tx *store.Tx) error {
 		promoted, err := touchAgent(tx, p.AgentNo)
 		if promoted {
 			tx.Hint(func() { d.hub.Wake(AgentsOnline(p.ProjectNo)) })

@@ -128,3 +128,67 @@ func TestTimesThatACrashLeftOldAreNoOutage(t *testing.T) {
 		t.Error("it is not back, or counts as having been absent")
 	}
 }
+
+func TestAnIdleBrokerIsShownAsReadWithoutWrites(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t, appliancetest.WithFakeClock(time.Date(2026, 6, 1, 12, 0, 0, 0, time.UTC)))
+	w := &idleWorker{Server: s, t: t}
+	url, _ := mockRQ(t)
+	s.Do("POST", brokersPath, shape.SetBroker{Engine: "rq", URL: url}, http.StatusOK, nil)
+	celery := s.ListenToCelery()
+	pass := func(seconds int) {
+		for range seconds {
+			celery.Publish("w@vm", "worker-heartbeat", map[string]any{"freq": 30, "active": 0, "processed": 0})
+			s.Clock.Advance(time.Second)
+		}
+	}
+	pass(130) // past the first turn of the hourly work
+	commits := func() int {
+		return s.Count(`SELECT CAST(value AS INTEGER) FROM meta WHERE key = 'rooms_starts'`)
+	}
+	before := commits()
+	pass(120)
+	if n := commits() - before; n > 2 { // what has waited in memory, and its trends
+		t.Errorf("%d commits in two idle minutes", n)
+	}
+	minute := s.Now().Add(-5 * time.Second).UTC().Format("2006-01-02T15:04")
+	pass(25)
+	for list, field := range map[string]string{"brokers": "checked_at", "queues": "counted_at", "workers": "last_heartbeat"} {
+		w.Eventually("the time in "+list, func() bool { return w.shows(list, fmt.Sprintf(`%q:"%s`, field, minute)) })
+	}
+}
+
+func TestAnIdleLongPollAgentIsShownAsSeenWithoutWrites(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t, appliancetest.WithFakeClock(time.Date(2026, 6, 1, 12, 0, 0, 0, time.UTC)))
+	w := &idleWorker{Server: s, t: t, agent: s.Mint("idle")}
+	s.Clock.Advance(2 * time.Minute)
+	lp := openLP(t, w.agent.Config)
+	upload := func(bufferDepth int) {
+		s.Clock.Advance(10 * time.Second)
+		status := fmt.Sprintf(`{"buffer_depth":%d,"current_session_age_seconds":%d}`, bufferDepth, s.Now().Unix())
+		up, err := lp.Upload(t.Context(), agentclient.Outgoing{Type: agentwire.TypeAgentStatus, ID: "s", Payload: []byte(status)},
+			agentclient.Outgoing{Type: agentwire.TypeHeartbeat, ID: "h", Payload: []byte(`{}`)})
+		if err != nil || up.Accepted != 2 {
+			t.Fatal(up, err)
+		}
+	}
+	stored := func() string {
+		return s.Text(`SELECT json_array(last_seen_at, (SELECT count(*) FROM agent_status)) FROM agents`)
+	}
+	upload(0)
+	before := stored()
+	for range 12 {
+		upload(0)
+		if _, err := lp.Poll(t.Context(), 0, 50); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if now := s.Now().UTC().Format("2006-01-02T15:04:05"); stored() != before || !w.shows("agents", `"last_seen_at":"`+now) {
+		t.Errorf("stored %s, and then %s; or it is not shown as seen at %s", before, stored(), now)
+	}
+	upload(7)
+	if s.Count(`SELECT count(*) FROM agent_status WHERE payload ->> 'buffer_depth' = 7`) != 1 {
+		t.Error("a sample with news was acknowledged before it was stored")
+	}
+}

@@ -37,7 +37,8 @@ func mockRQWithInfo(t *testing.T, info *atomic.Value) (url string, down *atomic.
 	listener, down := testkit.Must(net.Listen("tcp", "127.0.0.1:0")), new(atomic.Bool)
 	t.Cleanup(func() { listener.Close() })
 	replies := map[string]string{"AUTH hunter2": "+OK", "SMEMBERS rq:queues": "*1\r\n+rq:queue:default", "LLEN rq:queue:default": ":7",
-		"ZCARD rq:scheduled:default": ":2", "SMEMBERS rq:workers": "*0", "PING": "+PONG"}
+		"ZCARD rq:scheduled:default": ":2", "SMEMBERS rq:workers": "*0", "PING": "+PONG",
+		"SMEMBERS rq:rl-keys": "*0", "ZCARD rq:ready:default": ":0", "ZCARD rq:deferred:default": ":0"}
 	go func() {
 		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
 			go func(conn net.Conn) {

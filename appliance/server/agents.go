@@ -23,6 +23,7 @@ import (
 	"signalbox/appliance/kit/sliced"
 	"signalbox/appliance/notify"
 	"signalbox/appliance/refusal"
+	"signalbox/store"
 	"signalbox/transport/agentconn"
 )
 
@@ -113,11 +114,20 @@ func buildAgents(ctx context.Context, b *base, s *services) (plane, error) {
 	}, nil
 }
 
+// lazyLane is for reports that mostly repeat the last one. Without a commit delay, each is stored at once.
+func (p *agents) lazyLane() store.Lane {
+	if p.cfg.Agent.CommitDelay > 0 {
+		return p.db.Lazy()
+	}
+	return p.db
+}
+
 func (p *agents) buildServices() (err error) {
 	g := p.cfg.Agent
 	p.directory = agent.NewDirectory(p.db, p.master, p.auditLog, p.hub, agent.DirectoryOptions{
 		OfflineTimeout: g.OfflineTimeout.Std(),
 		StalePruneDays: g.StalePruneDays,
+		Lazy:           p.lazyLane(),
 	})
 	p.commands = command.New(p.db, p, p.auditLog, p.hub, command.Options{
 		Refused:               p.refused,

@@ -208,6 +208,41 @@ func (r *rig) awaitPort(address string) {
 	})
 }
 
+func TestInteropBrokerCountsWhatIsKeptElsewhere(t *testing.T) {
+	t.Parallel()
+	r := newBrokerRig(t)
+	r.startRedis()
+	r.says(cli.ExitUsage, "lists several Redis servers", "brokers set --url %[1]s;%[1]s2", r.redisURL())
+
+	python := func(program string) {
+		if out, err := runProgram(t.Context(), r.pythonEnv(), r.tools.python, "-c", program, filepath.Join(r.dir, "redis.sock")); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+	}
+	python(`import sys, redis, rq, rq.rate_limit
+mail, pdf = (rq.Queue(name, connection=redis.Redis(unix_socket_path=sys.argv[1])) for name in ("mail", "pdf"))
+jobs = [mail.enqueue("os.getpid", rate_limit=rq.rate_limit.RateLimit("smtp", concurrency=1)) for _ in range(500)]
+pdf.enqueue("os.getpid"), pdf.enqueue("os.getpid", depends_on=jobs[0]), pdf.enqueue("os.getpid", depends_on=jobs[1])`)
+	r.says(cli.ExitOK, "connected", "brokers set --engine rq --url %s", r.redisURL())
+	r.awaitQueues("rq", "mail 500 - 0 -, pdf 3 - 0 -")
+
+	// A worker of an application with a key prefix says nothing about one without.
+	broker := "INTEROP_BROKER=" + r.redisURL()
+	prefixed := []string{broker, `INTEROP_OPTIONS={"global_keyprefix":"shop:"}`}
+	custom := []string{broker, `INTEROP_OPTIONS={"unacked_key":"taken","unacked_index_key":"taken_index"}`}
+	r.produce(prefixed, `{"queue":"mail","countdown":3600}`)
+	r.produce(custom, `{"queue":"mail","countdown":3600}`)
+	kill := r.consume(prefixed, "mail")
+	r.says(cli.ExitOK, "connected", "brokers set --key-prefix shop: --url %s", r.redisURL())
+	r.awaitQueues("celery", "mail 0 0 1 -")
+	kill()
+	r.says(cli.ExitOK, "connected", "brokers set --key-prefix=")
+	r.awaitQueues("celery", "mail 1 0 0 -")
+	r.consume(custom, "mail")
+	r.awaitQueues("celery", "mail 0 - - -")
+	r.says(cli.ExitOK, "sets unacked_key", "brokers show --engine celery")
+}
+
 func TestInteropBrokerRabbitMQ(t *testing.T) {
 	t.Parallel()
 	r := newBrokerRig(t)

@@ -127,6 +127,9 @@ func (r *reader) try(ctx context.Context, index int, names []string) (_ broker.R
 // connect opens a connection to the broker at the address, or to the master of the Sentinel there.
 func (r *reader) connect(ctx context.Context, a broker.Address) error {
 	r.address, r.master = a, ""
+	if broker.ListsSeveralRedis(r.settings.Addresses) { // earlier versions stored such lists
+		return refusal(broker.SeveralRedis)
+	}
 	conn, err := r.dial(ctx, a.Host)
 	if err == nil && a.Sentinel != nil {
 		r.master, err = findMaster(ctx, conn, a.Sentinel)

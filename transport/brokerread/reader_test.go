@@ -58,6 +58,16 @@ func TestOtherPeers(t *testing.T) {
 	}
 }
 
+func TestAStoredListOfRedisServersIsNotRead(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	s := broker.Settings{Engine: broker.Celery, Addresses: testkit.Must(broker.ParseURL("unix://" + dir + "/a;unix://" + dir + "/b"))}
+	_, err := Subscribe(t.Context(), s)
+	if got := Open(s).Read(t.Context(), nil).Error; got != broker.SeveralRedis || err == nil || err.Error() != got {
+		t.Errorf("reading: %q; subscribing: %v", got, err)
+	}
+}
+
 func TestSeparatorOf(t *testing.T) {
 	t.Parallel()
 	for binding, want := range map[string]string{"mail\x06\x16\x06\x16mail": usualSeparator, "mail::mail": ":", "mail/-/-mail": "/-",

@@ -32,6 +32,8 @@ type redisSession struct {
 
 	wasCounted map[string]bool // Celery's queues that this session has found in the database
 
+	unackedSearch unackedSearch
+
 	hosts          map[string]string   // of RQ's workers, by name
 	unacked        []string            // ids of Celery's tasks
 	reserved       []task.ReservedTask // those that are due
@@ -188,57 +190,6 @@ func firstQueues[T any](queues map[string]T) (names, warnings []string) {
 		return names[:broker.MaxQueues], append(warnings, tooManyQueues)
 	}
 	return names, warnings
-}
-
-func (r *redisSession) countRQ() (counts []broker.Count, warnings []string, err error) {
-	prefix := cmp.Or(r.KeyPrefix, "rq")
-	keys, err := redis.Strings(r.conn.Do("SMEMBERS", prefix+":queues"))
-	if err != nil {
-		return nil, nil, err
-	}
-	if len(keys) == 0 {
-		return nil, []string{"No RQ queue was found: check the database number and the key prefix."}, nil
-	}
-	queues := map[string]bool{}
-	for _, key := range slices.Concat(keys, r.Queues) {
-		queues[strings.TrimPrefix(key, prefix+":queue:")] = true
-	}
-	names, warnings := firstQueues(queues)
-	var lists, sets []string
-	for _, name := range names {
-		lists, sets = append(lists, prefix+":queue:"+name), append(sets, prefix+":scheduled:"+name)
-	}
-	waiting, err := r.each("LLEN", lists)
-	if err != nil {
-		return nil, nil, err
-	}
-	scheduled, err := r.each("ZCARD", sets)
-	if err != nil {
-		return nil, nil, err
-	}
-	for i, name := range names {
-		counts = append(counts, broker.Count{Queue: name, Waiting: length(waiting[i]), Scheduled: new(length(scheduled[i]))})
-	}
-	return counts, warnings, r.readRQHosts(prefix)
-}
-
-// readRQHosts finds the machines of RQ's workers, whose names are random. A user that may read only the queues goes without.
-func (r *redisSession) readRQHosts(prefix string) error {
-	r.hosts = map[string]string{}
-	keys, err := redis.Strings(r.conn.Do("SMEMBERS", prefix+":workers"))
-	var hosts []any
-	if err == nil {
-		hosts, err = r.each("HGET", keys[:min(len(keys), broker.MaxQueues)], "hostname")
-	}
-	for i, reply := range hosts {
-		if host, _ := redis.String(reply, nil); broker.IsQueueName(host) {
-			r.hosts[strings.TrimPrefix(keys[i], prefix+":worker:")] = host
-		}
-	}
-	if _, refused := errorCode(err); refused {
-		return nil
-	}
-	return err
 }
 
 const (

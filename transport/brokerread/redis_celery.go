@@ -93,7 +93,10 @@ func (r *redisSession) countCelery(known []string) (counts []broker.Count, warni
 		warnings = append(warnings, "The search for queues is still going on, so some may be missing.")
 	}
 	malformed, err := r.countUnacked(counts, bound.queues)
-	if err == nil && len(warnings) == 0 {
+	if r.unackedSearch.foundOther {
+		warnings = append(warnings, otherUnackedKey)
+	}
+	if err == nil && len(warnings) == 0 && r.unackedSearch.isUsual {
 		r.lists = filled
 	}
 	if malformed > 0 {
@@ -181,7 +184,11 @@ func (r *redisSession) countUnacked(counts []broker.Count, queues map[route]stri
 		}
 		r.unacked = append(r.unacked, message.taskID)
 	})
-	if err != nil {
+	if err == nil {
+		err = r.searchOtherUnacked()
+	}
+	r.unackedSearch.isUsual = r.unackedSearch.isUsual || len(r.unacked) > 0
+	if err != nil || r.unackedSearch.foundOther || !r.unackedSearch.isUsual {
 		return malformed, err
 	}
 	for i := range counts {

@@ -203,6 +203,16 @@ func isLine(text string, maxBytes int) bool {
 	return len(text) <= maxBytes && utf8.ValidString(text) && !strings.ContainsFunc(text, unicode.IsControl)
 }
 
+// SeveralRedis completes "the URL …" or "the broker …". Each of Celery's processes stays with the server that it has reached, so
+// after a failover tasks and events are spread over all of them. The nodes of a RabbitMQ cluster share theirs.
+const SeveralRedis = "lists several Redis servers, and only one can be watched: give one URL, or those of the Sentinels"
+
+// ListsSeveralRedis reports whether the addresses are a failover list of Redis servers, which is not supported.
+func ListsSeveralRedis(all []Address) bool {
+	return all[0].Kind == Redis && all[0].Sentinel == nil &&
+		slices.ContainsFunc(all, func(a Address) bool { return a.String() != all[0].String() })
+}
+
 // TargetOf names a broker without its credentials.
 func TargetOf(addresses []Address) string {
 	targets := make([]string, len(addresses))

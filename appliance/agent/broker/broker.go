@@ -77,6 +77,7 @@ type Count struct {
 	Waiting                        int64
 	Reserved, Scheduled, Consumers *int64
 	Moving                         bool // workers have reserved other tasks than at the last read
+	NoneIsDue                      bool // all wait for other jobs, so it is no stall that workers take none
 }
 
 // Reading is the outcome of one read. Its texts quote neither the broker nor a library.
@@ -124,6 +125,7 @@ func (b *Broker) outage() Outage {
 // Options are what a Service works with.
 type Options struct {
 	Store  store.Lane
+	Lazy   store.Lane // for the reads, most of which find no change
 	Sealer *secret.Sealer
 	Audit  *audit.Log
 	Hub    *wake.Hub

@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"slices"
+
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
@@ -8,7 +10,8 @@ import (
 	"signalbox/store"
 )
 
-const sqlBrokers = `SELECT b.id, b.project_no, b.engine, b.kind, b.target, b.sealed, b.layout, b.revision, b.checked_at, b.error, b.warning,
+const sqlBrokers = `SELECT b.id, b.project_no, b.engine, b.kind, b.target, b.sealed, b.layout, b.revision,
+latest('brokers.checked_at', b.rowid, b.checked_at), b.error, b.warning,
 b.failing_since, b.alerted, b.created_at, b.updated_at, b.events, p.id, p.is_active FROM brokers b JOIN projects p USING (project_no)`
 
 // layoutColumn is the JSON in the column layout.
@@ -37,6 +40,22 @@ func brokersOf(tx store.Reader, projectNo int64) ([]Broker, error) {
 
 func selectBroker(tx store.Reader, projectNo int64, engine string) (Broker, error) {
 	return scanBroker(tx.QueryRow(sqlBrokers+` WHERE b.project_no = ? AND b.engine = ?`, projectNo, engine))
+}
+
+var brokerUnchanged = store.NewRefresher("brokers", "checked_at", `id = ?2 AND revision = ?3 AND layout = ?4 AND error = ?5 AND warning = ?6
+AND failing_since IS ?7 AND alerted = ?8`)
+
+// putReadBroker only refreshes the time of the read, if nothing else has changed.
+func putReadBroker(tx *store.Tx, b *Broker) error {
+	layout, err := store.JSONText(layoutColumn{&b.Layout, &b.Intake, &b.NeverRead})
+	if err != nil {
+		return err
+	}
+	isSame, err := tx.Refresh(brokerUnchanged, b.CheckedAt, b.ID, b.revision, layout, b.Error, b.Warning, b.FailingSince, b.Alerted)
+	if err != nil || isSame {
+		return err
+	}
+	return putBroker(tx, b)
 }
 
 func putBroker(tx *store.Tx, b *Broker) error {
@@ -75,32 +94,49 @@ ORDER BY `+task.SQLQueueLastSeen+` DESC LIMIT ?`,
 }
 
 // clearCounts makes the depths unknown that the server has counted, or else those that agents have reported. It returns the queues.
-func clearCounts(tx *store.Tx, projectNo int64, engine string, ofServer bool) ([]string, error) {
-	const which = ` WHERE project_no = ? AND engine = ? AND pending_count IS NOT NULL AND (counted_at IS NOT NULL) = ?`
-	names, err := store.Column[string](tx, `SELECT name FROM queues`+which, projectNo, engine, ofServer)
+func clearCounts(tx *store.Tx, projectNo int64, engine string, ofServer bool, except ...string) ([]string, error) {
+	const which = ` WHERE project_no = ? AND engine = ? AND pending_count IS NOT NULL AND (counted_at IS NOT NULL) = ?
+AND name NOT IN (SELECT value FROM json_each(?))`
+	kept, err := store.JSONText(append([]string{}, except...))
+	if err != nil {
+		return nil, err
+	}
+	names, err := store.Column[string](tx, `SELECT name FROM queues`+which, projectNo, engine, ofServer, kept)
 	if err == nil && len(names) > 0 {
 		_, err = tx.Exec(`UPDATE queues SET pending_count = NULL, reserved_count = NULL, scheduled_count = NULL, consumer_count = NULL,
-counted_at = NULL`+which, projectNo, engine, ofServer)
+counted_at = NULL`+which, projectNo, engine, ofServer, kept)
 	}
 	return names, err
 }
 
-// noteStillness compares a count with the stored one, so it comes before that is replaced. The time without a count does not count.
-func noteStillness(tx *store.Tx, b *Broker, c *Count) error {
-	_, err := tx.Exec(`UPDATE queues SET still_since = iif(?4 > 0 AND ?4 >= coalesce(pending_count, 0) AND NOT ?5,
-coalesce(iif(pending_count IS NULL, NULL, still_since), ?6), NULL)
-WHERE project_no = ?1 AND engine = ?2 AND name = ?3 AND (?4 > 0 OR still_since IS NOT NULL)`, b.ProjectNo, b.Engine, c.Queue, c.Waiting, c.Moving,
-		tx.Now())
-	return err
-}
+// sqlCountUnchanged finds the row in which sqlPutCount would change only times.
+const sqlCountUnchanged = `project_no = ?2 AND engine = ?3 AND name = ?4 AND broker_type = ?5 AND pending_count = ?6 AND reserved_count IS ?7
+AND scheduled_count IS ?8 AND consumer_count IS ?9 AND (still_since IS NOT NULL) = ?10 AND counted_at IS NOT NULL`
 
-func putCount(tx *store.Tx, b *Broker, c *Count) error {
-	_, err := tx.Exec(`INSERT INTO queues (id, project_no, engine, name, broker_type, pending_count, reserved_count, scheduled_count,
-consumer_count, counted_at, last_seen_at, created_at) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?10, ?10)
+var (
+	countedAgain = store.NewRefresher("queues", "counted_at", sqlCountUnchanged)
+	seenAgain    = store.NewRefresher("queues", "last_seen_at", `project_no = ?2 AND engine = ?3 AND name = ?4`)
+)
+
+// A queue is still while its count does not fall. The time without a count does not count.
+const sqlPutCount = `INSERT INTO queues (counted_at, project_no, engine, name, broker_type, pending_count, reserved_count, scheduled_count,
+consumer_count, id, last_seen_at, created_at) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?11, ?1, ?1)
 ON CONFLICT (project_no, engine, name) DO UPDATE SET broker_type = ?5, pending_count = ?6, reserved_count = ?7, scheduled_count = ?8,
-consumer_count = ?9, counted_at = ?10, last_seen_at = ?10`, uuid.New(), b.ProjectNo, b.Engine, c.Queue, string(b.Kind), c.Waiting, c.Reserved,
-		c.Scheduled, c.Consumers, tx.Now())
-	return err
+consumer_count = ?9, counted_at = ?1, last_seen_at = ?1,
+still_since = iif(?10 AND ?6 >= coalesce(pending_count, 0), coalesce(iif(pending_count IS NULL, NULL, still_since), ?1), NULL)`
+
+func putCount(tx *store.Tx, b *Broker, c *Count) (changed bool, err error) {
+	mayBeStill := c.Waiting > 0 && !c.Moving && !c.NoneIsDue
+	count := []any{b.ProjectNo, b.Engine, c.Queue, string(b.Kind), c.Waiting, c.Reserved, c.Scheduled, c.Consumers, mayBeStill}
+	isSame, err := tx.Refresh(countedAgain, tx.Now(), count...)
+	switch {
+	case err != nil:
+	case isSame:
+		_, err = tx.Refresh(seenAgain, tx.Now(), b.ProjectNo, b.Engine, c.Queue)
+	default:
+		_, err = tx.Exec(sqlPutCount, slices.Concat([]any{tx.Now()}, count, []any{uuid.New()})...)
+	}
+	return !isSame, err
 }
 
 const sqlReports = `SELECT r.agent_no, a.project_no, a.id, a.name, r.engine, r.process, r.error, r.failing_since, r.last_at, r.alerted,

@@ -142,6 +142,9 @@ func (s *Service) changeURL(who access.Principal, b *Broker, c Change) error {
 	if err != nil {
 		return err
 	}
+	if ListsSeveralRedis(addresses) {
+		return fault.Field("url", "%s", SeveralRedis)
+	}
 	for _, a := range addresses {
 		// Sockets are often guarded by file permissions alone, which a project's admin must not borrow from the server.
 		if a.Network == "unix" && access.Authorize(who, "queues", true, access.Admin, nil) != nil {
@@ -202,7 +205,7 @@ func (s *Service) Remove(ctx context.Context, who access.Principal, projectNo in
 			return fault.New(fault.NotFound, "broker not found")
 		}
 		b := &all[i]
-		if err := s.storeCounts(tx, b, nil); err != nil {
+		if _, err := s.storeCounts(tx, b, nil); err != nil {
 			return err
 		}
 		if err := deleteBroker(tx, id); err != nil {

@@ -100,7 +100,7 @@ func (s *Service) poll(ctx context.Context, reader Reader, b *Broker) error {
 	if ctx.Err() != nil { // the server stops, which says nothing about the broker
 		return nil
 	}
-	err = s.o.Store.Update(ctx, "store broker counts", func(tx *store.Tx) error {
+	err = s.o.Lazy.Update(ctx, "store broker counts", func(tx *store.Tx) error {
 		stored, err := selectBroker(tx, b.ProjectNo, b.Engine)
 		if err != nil || stored.ID != b.ID || stored.revision != b.revision {
 			return store.NoRowIsZero(err)
@@ -188,7 +188,7 @@ func (s *Service) record(tx *store.Tx, b *Broker, r Reading) error {
 			return err
 		}
 	}
-	if err := putBroker(tx, b); err != nil {
+	if err := putReadBroker(tx, b); err != nil {
 		return err
 	}
 	if err := task.NoteUnacknowledged(tx, b.ProjectNo, r.Unacked); err != nil {
@@ -200,13 +200,18 @@ func (s *Service) record(tx *store.Tx, b *Broker, r Reading) error {
 		}
 	}
 	tx.AfterCommit(func() { s.o.Observer.BrokerRead(b.projectID, b.Engine, r) })
-	if err := s.storeCounts(tx, b, r.Counts); err != nil || len(r.Counts) == 0 {
+	isSame, err := s.storeCounts(tx, b, r.Counts)
+	if err != nil || len(r.Counts) == 0 {
 		return err
+	}
+	journal := trend.JournalOf(tx, b.ProjectNo)
+	if isSame {
+		journal.Repeats(b.ID)
 	}
 	depths := make([]task.QueueDepth, len(r.Counts))
 	for i, c := range r.Counts {
 		depths[i] = task.QueueDepth{Engine: b.Engine, Queue: c.Queue, Depth: c.Waiting}
-		trend.JournalOf(tx, b.ProjectNo).Depth(now, b.Engine, c.Queue, c.Waiting)
+		journal.Depth(now, b.Engine, c.Queue, c.Waiting)
 	}
 	return s.o.OnDepths(tx, b.ProjectNo, 0, depths)
 }
@@ -225,24 +230,18 @@ func (s *Service) becomesAlert(since *time.Time, alerted *bool, now time.Time) b
 }
 
 // storeCounts replaces what was counted in the broker. A queue that is missing now has an unknown depth, not its last one.
-func (s *Service) storeCounts(tx *store.Tx, b *Broker, counts []Count) error {
+func (s *Service) storeCounts(tx *store.Tx, b *Broker, counts []Count) (isSame bool, err error) {
+	isSame = true
+	counted := make([]string, len(counts))
 	for i := range counts {
-		if err := noteStillness(tx, b, &counts[i]); err != nil {
-			return err
+		counted[i] = counts[i].Queue
+		changed, err := putCount(tx, b, &counts[i])
+		if err != nil {
+			return false, err
 		}
+		isSame = isSame && !changed
 	}
-	before, err := clearCounts(tx, b.ProjectNo, b.Engine, true)
-	if err != nil {
-		return err
-	}
-	counted := map[string]bool{}
-	for i := range counts {
-		counted[counts[i].Queue] = true
-		if err := putCount(tx, b, &counts[i]); err != nil {
-			return err
-		}
-	}
-	missing := slices.DeleteFunc(before, func(name string) bool { return counted[name] })
+	missing, err := clearCounts(tx, b.ProjectNo, b.Engine, true, counted...)
 	tx.AfterCommit(func() { s.o.Observer.DepthsUnknown(b.projectID, b.Engine, missing) })
-	return nil
+	return isSame, err
 }

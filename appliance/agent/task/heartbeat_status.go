@@ -62,6 +62,7 @@ type statusKey struct {
 type statusCount struct {
 	since time.Time
 	n     int
+	last  statusIdentity
 }
 
 // allow counts one frame and reports whether it is to be kept.
@@ -74,11 +75,23 @@ func (l *statusLimiter) allow(p agent.Peer, now time.Time) bool {
 		if !ok && len(l.seen) >= maxStatusConnections {
 			l.sweep(now)
 		}
-		c = statusCount{since: now}
+		c.since, c.n = now, 0
 	}
 	c.n++
 	l.seen[key] = c
 	return c.n <= maxStatusPerMinute
+}
+
+// repeats notes an allowed sample, and reports whether it equals the connection's previous one.
+func (l *statusLimiter) repeats(p agent.Peer, sample statusIdentity) bool {
+	key := statusKey{p.AgentNo, p.Transport, p.Session, p.Worker}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c := l.seen[key]
+	isSame := c.last == sample
+	c.last = sample
+	l.seen[key] = c
+	return isSame
 }
 
 // sweep forgets ended windows, and everything when all are running: the limit then starts anew for everybody, which

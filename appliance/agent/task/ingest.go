@@ -57,7 +57,6 @@ func newIngest(r *Router, tx *store.Tx, g *group) *ingest {
 
 // apply runs the group's frames in order.
 func (w *ingest) apply() error {
-	live := false
 	for i := range w.g.frames {
 		pf := &w.g.frames[i]
 		pf.out.Accepted = 0
@@ -69,12 +68,10 @@ func (w *ingest) apply() error {
 		}
 		switch pf.do {
 		case doEvents:
-			live = true
 			for i := range pf.events {
 				w.waiting = append(w.waiting, waitingEvent{ev: &pf.events[i], from: pf})
 			}
 		case doHeartbeat:
-			live = true
 			err = w.heartbeat(&pf.heartbeat)
 		case doStatus:
 			err = w.status(pf)
@@ -95,7 +92,7 @@ func (w *ingest) apply() error {
 		return err
 	}
 	// Over long-poll liveness belongs to the upload, not to its frames (agents F.5).
-	if live && w.g.peer.Transport == agent.WebSocket {
+	if w.g.peer.Transport == agent.WebSocket {
 		if err := w.seen(); err != nil {
 			return err
 		}

@@ -242,7 +242,7 @@ func countEvents(f *agent.Frame) int {
 
 // run stores one group and settles the outcomes of its frames.
 func (r *Router) run(ctx context.Context, g *group) {
-	if !g.writes() {
+	if !g.writes() && g.peer.Transport != agent.WebSocket { // there, any frame is a sign of life
 		r.checkOnly(ctx, g)
 		return
 	}
@@ -304,7 +304,14 @@ type writeLane interface {
 }
 
 func (r *Router) laneOf(g *group) writeLane {
-	if r.lazy && g.isOnlySignsOfLife() {
+	if g.isOnlySignsOfLife() {
+		return r.lazyLane()
+	}
+	return r.st
+}
+
+func (r *Router) lazyLane() writeLane {
+	if r.lazy {
 		return r.st.Lazy()
 	}
 	return r.st

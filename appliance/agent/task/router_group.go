@@ -36,11 +36,14 @@ func (g *group) writes() bool {
 	return false
 }
 
-// isOnlySignsOfLife reports whether the group has nothing that its sender is told is stored. The response to an upload confirms
-// every frame, and a WebSocket acknowledges no heartbeat and no status.
+// isOnlySignsOfLife reports whether the group may take the lazy lane, where all news is stored at once except a status sample. The
+// response to an upload confirms its samples, so there they must repeat the last one.
 func (g *group) isOnlySignsOfLife() bool {
-	return g.peer.Transport == agent.WebSocket && !slices.ContainsFunc(g.frames, func(pf preparedFrame) bool {
-		return pf.do != doHeartbeat && pf.do != doStatus && pf.do != doNothing
+	return !slices.ContainsFunc(g.frames, func(pf preparedFrame) bool {
+		if pf.do == doStatus {
+			return g.peer.Transport != agent.WebSocket && !pf.repeatsStatus
+		}
+		return pf.do != doHeartbeat && pf.do != doNothing
 	})
 }
 
@@ -78,6 +81,7 @@ type preparedFrame struct {
 	heartbeat      Heartbeat
 	status         string
 	statusIdentity statusIdentity
+	repeatsStatus  bool
 	result         rawjson.Value
 	loss           *TelemetryLoss
 }
@@ -112,6 +116,7 @@ func (r *Router) prepare(dec *eventDecoder, p agent.Peer, f *agent.Frame) prepar
 		} else if pf.status, pf.loss, ok = readAgentStatus(f.Payload, r.redact); ok {
 			pf.do = doStatus
 			pf.statusIdentity = identifyStatus(p, f.Payload)
+			pf.repeatsStatus = r.status.repeats(p, pf.statusIdentity)
 		} else {
 			r.obs.StatusDropped(p)
 		}

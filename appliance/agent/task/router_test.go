@@ -143,7 +143,7 @@ func TestDispatchOtherFrames(t *testing.T) {
 		}
 	}
 	g.want("logged", fmt.Sprint(g.seen.logged), `[registry_delta {"events":7,"token":"[REDACTED]"} error {"events":7,"token":"[REDACTED]"}]`)
-	g.want("state", g.text(`SELECT state FROM agents`), "unknown")
+	g.want("state", g.text(`SELECT state FROM agents`), "online")
 	if out := g.dispatch(); len(out) != 0 {
 		t.Errorf("no frames: %v", out)
 	}
@@ -205,6 +205,21 @@ func TestLivenessIsThrottledButPromotesAlways(t *testing.T) {
 	g.clock.Advance(time.Minute)
 	g.one(hb)
 	g.want("long-poll", seen(), "offline 1100000, online 1100000")
+}
+
+// An agent discards its heartbeats while a task with huge arguments runs, and goes on sending the rest.
+func TestAnyFrameIsASignOfLife(t *testing.T) {
+	g := newIngestRig(t)
+	g.one(frame(t, task.FrameHeartbeat, "hb", `{}`))
+	for _, c := range []struct{ kind, payload string }{
+		{task.FrameAgentStatus, `{}`}, {task.FrameAgentStatus, `[]`}, {task.FrameCommandAck, `{}`}, {task.FrameCommandResult, `{}`},
+		{task.FrameRegistryDelta, `{}`}, {task.FrameError, `{}`}, {task.FrameEventBatch, `{"events":7}`},
+	} {
+		g.clock.Advance(10 * time.Second)
+		g.one(frame(t, c.kind, "id", c.payload))
+		g.want(c.kind+" "+c.payload, g.text(`SELECT (a.last_seen_at - ?1) || ' ' || (w.last_seen_at - ?1) FROM agents a, agent_workers w`,
+			g.clock.Now().UnixMicro()), "0 0")
+	}
 }
 
 func TestRefusedPeers(t *testing.T) {

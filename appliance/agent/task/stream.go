@@ -109,7 +109,7 @@ func (s *Stream) Hear(ctx context.Context, heard []Heard) error {
 			s.Skip(celeryevent.Skipped{celeryevent.BadTaskID: 1})
 		}
 	}
-	return s.store(ctx, steps)
+	return s.store(ctx, s.r.st, steps)
 }
 
 // CaughtUp says that Hear has had all that was published before a moment, which is given by both of the clock's scales. Only then
@@ -145,7 +145,7 @@ func (s *Stream) CaughtUp(ctx context.Context, at time.Time, elapsed time.Durati
 		steps = append(steps, streamStep{change: s.settleWaitingTasks},
 			streamStep{change: func(tx *store.Tx) error { return setStreamProgress(tx, s.peer.ProjectNo, at) }})
 	}
-	if err := s.store(ctx, steps); err != nil {
+	if err := s.store(ctx, s.r.lazyLane(), steps); err != nil {
 		return err
 	}
 	s.heardUntil = at
@@ -159,7 +159,7 @@ type streamStep struct {
 	change func(*store.Tx) error
 }
 
-func (s *Stream) store(ctx context.Context, steps []streamStep) error {
+func (s *Stream) store(ctx context.Context, lane writeLane, steps []streamStep) error {
 	if len(steps) == 0 {
 		return nil
 	}
@@ -167,7 +167,7 @@ func (s *Stream) store(ctx context.Context, steps []streamStep) error {
 		return ErrHeldBack
 	}
 	var w *ingest
-	err := s.r.st.Update(ctx, "store Celery's events", func(tx *store.Tx) error {
+	err := lane.Update(ctx, "store Celery's events", func(tx *store.Tx) error {
 		if err := s.starts.save(tx); err != nil {
 			return err
 		}

@@ -54,9 +54,10 @@ WHERE project_no = ?1`, projectNo, since)
 	return s.agentNo, err
 }
 
+// setStreamProgress may wait in memory while no event comes. The gap after a crash then begins earlier than it had to.
 func setStreamProgress(tx *store.Tx, projectNo int64, heardUntil time.Time) error {
-	_, err := tx.Exec(`UPDATE event_streams SET heard_until = ? WHERE project_no = ?`, heardUntil, projectNo)
-	return err
+	type progress struct{ projectNo int64 }
+	return tx.ExecLazily(progress{projectNo}, `UPDATE event_streams SET heard_until = ? WHERE project_no = ?`, heardUntil, projectNo)
 }
 
 func setStreamProblem(tx *store.Tx, projectNo int64, problem string, skipped int64) error {

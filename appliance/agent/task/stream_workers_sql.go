@@ -19,13 +19,34 @@ created_at, updated_at, by_stream, idle_at) VALUES (?1, ?2, 'celery', ?3, ?3, ?4
 ON CONFLICT (project_no, engine, name) DO UPDATE SET hostname = ?3, pid = ?4, last_heartbeat = ?5, active_tasks = ?6, updated_at = ?7,
 idle_at = coalesce(?9, idle_at), slot_no = NULL, by_stream = 1, ` + backOnline + ` WHERE slot_no IS NULL OR offline_since < ?8`
 
+// sqlStreamWorkerUnchanged finds the row in which sqlStreamWorkerOnline would change only times.
+const sqlStreamWorkerUnchanged = `project_no = ?2 AND engine = 'celery' AND name = ?3 AND hostname = ?3 AND pid = ?4 AND active_tasks = ?5
+AND by_stream AND slot_no IS NULL AND state = 'online' AND offline_since IS NULL AND offline_reason IS NULL AND NOT offline_notified
+AND replaced_by IS NULL`
+
+var (
+	streamWorkerHeard = store.NewRefresher("workers", "last_heartbeat", sqlStreamWorkerUnchanged, "updated_at")
+	streamWorkerIdle  = store.NewRefresher("workers", "idle_at", sqlStreamWorkerUnchanged)
+)
+
+func putStreamHeartbeat(tx *store.Tx, projectNo int64, w *streamWorker) error {
+	isSame, err := tx.Refresh(streamWorkerHeard, w.heardAt, projectNo, w.name, w.pid, w.active)
+	switch {
+	case err != nil:
+	case !isSame:
+		outlived := later(w.heardAt.Add(-heartbeatDelay), w.startedAt)
+		_, err = tx.Exec(sqlStreamWorkerOnline, uuid.New(), projectNo, w.name, w.pid, w.heardAt, w.active, tx.Now(), outlived, w.idleAt)
+	case !w.idleAt.IsZero():
+		_, err = tx.Refresh(streamWorkerIdle, w.idleAt, projectNo, w.name, w.pid, w.active)
+	}
+	return err
+}
+
 func setStreamWorkerOnline(tx *store.Tx, projectNo int64, w *streamWorker) error {
-	outlived := later(w.heardAt.Add(-heartbeatDelay), w.startedAt)
-	_, err := tx.Exec(sqlStreamWorkerOnline, uuid.New(), projectNo, w.name, w.pid, w.heardAt, w.active, tx.Now(), outlived, w.idleAt)
-	if err != nil {
+	if err := putStreamHeartbeat(tx, projectNo, w); err != nil {
 		return err
 	}
-	_, err = tx.Exec(`UPDATE workers SET name_shared_since = iif(?3, ?4, NULL) WHERE project_no = ?1 AND engine = 'celery' AND name = ?2
+	_, err := tx.Exec(`UPDATE workers SET name_shared_since = iif(?3, ?4, NULL) WHERE project_no = ?1 AND engine = 'celery' AND name = ?2
 AND ?3 = (name_shared_since IS NULL) AND NOT ?5`, projectNo, w.name, w.sharesName, tx.Now(), w.mayHaveUnheardNamesake())
 	if err != nil {
 		return err

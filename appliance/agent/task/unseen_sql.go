@@ -12,7 +12,7 @@ func countUnseenWaiting(tx store.Reader, projectNo int64, engine string) (n int,
 }
 
 // sqlQueuesOfTask is the task's queue. If nobody has named that, it is those of its worker, or else all.
-const sqlQueuesOfTask = `SELECT q.name, coalesce(q.pending_count, 0) AS waiting, q.counted_at FROM tasks t
+const sqlQueuesOfTask = `SELECT q.name, coalesce(q.pending_count, 0) AS waiting, ` + sqlCountedAt + ` AS counted_at FROM tasks t
 JOIN queues q ON q.project_no = t.project_no AND q.engine = t.engine
 LEFT JOIN workers w ON w.project_no = t.project_no AND w.engine = t.engine AND w.name = t.worker_name AND w.queues <> '[]'
 WHERE t.project_no = ?1 AND t.id = ?2

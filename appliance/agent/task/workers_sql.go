@@ -109,12 +109,14 @@ const (
 	SQLLastHeartbeat = `latest('workers.last_heartbeat', w.worker_no, w.last_heartbeat)`
 	SQLReport        = `latest('workers.report', w.worker_no, w.report)`
 	SQLQueueLastSeen = `latest('queues.last_seen_at', q.queue_no, q.last_seen_at)`
+	sqlCountedAt     = `latest('queues.counted_at', q.queue_no, q.counted_at)`
+	sqlIdleAt        = `latest('workers.idle_at', w.worker_no, w.idle_at)`
 )
 
 const sqlWorkerSelect = `SELECT w.id, p.id, w.engine, w.name, w.hostname, w.pid, w.concurrency, w.queues, w.state,
 ` + SQLLastHeartbeat + `, w.load_average, w.active_tasks, w.processed, w.failed, w.succeeded, w.retried, ` + sqlSettings + `, w.created_at,
 w.last_finished_at, w.last_finished_task_id, w.slot_no IS NOT NULL, w.offline_since, coalesce(w.offline_reason, ''),
-w.replaced_by IS NOT NULL, w.offline_notified, w.by_stream, w.events_off_since, w.crashes, w.crashed_at, w.idle_at, w.name_shared_since
+w.replaced_by IS NOT NULL, w.offline_notified, w.by_stream, w.events_off_since, w.crashes, w.crashed_at, ` + sqlIdleAt + `, w.name_shared_since
 FROM workers w JOIN projects p ON p.project_no = w.project_no WHERE w.project_no = ?1`
 
 // recentWorkers returns the workers that are online or were within the last day, by engine and name. It does not read the others.
@@ -187,7 +189,7 @@ func scanWorker(row *store.Row) (w Worker, err error) {
 }
 
 const sqlQueueSelect = `SELECT q.id, p.id, q.engine, q.name, q.broker_type, q.broker_url_hint, q.pending_count, ` + SQLQueueLastSeen + `,
-q.created_at, q.reserved_count, q.scheduled_count, q.consumer_count, q.counted_at, q.still_since
+q.created_at, q.reserved_count, q.scheduled_count, q.consumer_count, ` + sqlCountedAt + `, q.still_since
 FROM queues q JOIN projects p ON p.project_no = q.project_no WHERE q.project_no = ?1`
 
 func scanQueue(row *store.Row) (q Queue, err error) {

@@ -35,7 +35,10 @@ type Attempt struct {
 }
 
 // Journal gathers what one transaction counts.
-type Journal struct{ entries []byte }
+type Journal struct {
+	entries []byte
+	source  uuid.UUID // see Repeats
+}
 
 // JournalOf returns the journal of the transaction, which is written as one row at its end. The caller adds at least one
 // entry. A transaction counts for one project.
@@ -43,10 +46,14 @@ func JournalOf(tx *store.Tx, projectNo int64) *Journal {
 	j, fresh := store.Local[Journal](tx)
 	if fresh {
 		j.entries = make([]byte, 0, 128)
-		tx.AtEnd(func() error { return appendJournal(tx, projectNo, j.entries) })
+		tx.AtEnd(func() error { return appendJournal(tx, projectNo, j) })
 	}
 	return j
 }
+
+// Repeats says that the transaction counts only depths which their source has counted before. They may then wait in memory, where
+// one reading stands for each minute.
+func (j *Journal) Repeats(source uuid.UUID) { j.source = source }
 
 func (j *Journal) begin(kind Outcome, at time.Time, value int64) []byte {
 	return appendNumber(appendNumber(appendNumber(j.entries, int64(kind)), max(at.Unix()/60, 0)), value)

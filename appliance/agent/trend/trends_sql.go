@@ -3,11 +3,21 @@ package trend
 import (
 	"time"
 
+	"github.com/google/uuid"
+
 	"signalbox/store"
 )
 
-func appendJournal(tx *store.Tx, projectNo int64, entries []byte) error {
-	_, err := tx.Exec(`INSERT INTO trend_journal (project_no, entries) VALUES (?, ?)`, projectNo, entries)
+func appendJournal(tx *store.Tx, projectNo int64, j *Journal) error {
+	const insert = `INSERT INTO trend_journal (project_no, entries) VALUES (?, ?)`
+	if j.source != uuid.Nil {
+		type reading struct {
+			source uuid.UUID
+			minute int64
+		}
+		return tx.ExecLazily(reading{j.source, tx.Now().Unix() / 60}, insert, projectNo, j.entries)
+	}
+	_, err := tx.Exec(insert, projectNo, j.entries)
 	return err
 }
 
