@@ -53,7 +53,7 @@ CREATE TABLE agents (
   revoked_at         INTEGER,
   created_at         INTEGER NOT NULL,
   updated_at         INTEGER NOT NULL,
-  -- No agent, but the reporter of a project's Celery events. It is revoked from the start, so it gets no session and no command.
+  -- No agent, but the server itself: it reports Celery's events and takes commands. It is revoked, so that it gets no session.
   is_stream          INTEGER NOT NULL DEFAULT 0 CHECK (is_stream IN (0, 1)),
   CHECK ((state = 'offline') = (offline_since IS NOT NULL))
 ) STRICT;
@@ -338,6 +338,7 @@ CREATE TABLE brokers (
   created_at    INTEGER NOT NULL,
   updated_at    INTEGER NOT NULL,
   events        INTEGER NOT NULL DEFAULT 0 CHECK (events IN (0, 1)), -- the server listens to Celery's events
+  control       INTEGER NOT NULL DEFAULT 0 CHECK (control IN (0, 1)), -- it may write to Celery's broker; only with events
   UNIQUE (project_no, engine)
 ) STRICT;
 

@@ -51,6 +51,9 @@ const (
 	LongPoll  Transport = "longpoll"
 )
 
+// InProcess stands for a transport where the server carries out commands itself.
+const InProcess Transport = "server"
+
 // Peer is an authenticated session of an agent: what the services need to know of it.
 type Peer struct {
 	ProjectNo int64

@@ -138,6 +138,7 @@ func (p *agents) buildServices() (err error) {
 		Arguments:             p.arguments,
 		PurgeToken:            p.purgeToken,
 		RecordEnd:             p.recordEnd,
+		ServerActions:         broker.Actions(),
 		Observer:              p.metrics,
 	})
 	p.commands.AddHook(timedOutCommands{p.notify})

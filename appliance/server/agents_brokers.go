@@ -24,7 +24,7 @@ func (p *agents) buildBrokers(ctx context.Context) error {
 		return fmt.Errorf("key of brokers: %w", err)
 	}
 	p.brokers = broker.New(broker.Options{Store: p.db, Sealer: sealer, Audit: p.auditLog, Hub: p.hub, Clock: p.clock, Open: brokerread.Open,
-		Subscribe: brokerread.Subscribe, Router: p.router,
+		Subscribe: brokerread.Subscribe, Router: p.router, Commands: p.commands,
 		Grace: p.cfg.Agent.OfflineAlertGrace.Std(), OnDepths: p.onDepths, OnOutage: p.onBrokerOutage, Observer: p.metrics, Trouble: p.trouble,
 		Lazy: p.lazyLane()})
 	if err := p.brokers.Reseal(ctx); err != nil {

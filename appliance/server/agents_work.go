@@ -23,6 +23,7 @@ func (p *agents) runners(own *offsite.Ownership) []runner {
 		{"automation of absent agents", p.rules.WatchAgents},
 		{"missing tasks", p.watchMissing},
 		{"brokers", p.brokers.Run},
+		{"control of brokers", own.While(p.brokers.RunControl)},
 		{"scheduler", own.While(p.scheduler.Run)},
 		{"deleted schedules", p.upkeep.schedules.RunPurge},
 		{"task indexing", p.indexTasks},

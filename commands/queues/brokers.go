@@ -32,7 +32,7 @@ func newBrokersSetCommand(opts *cli.Options) *cobra.Command {
 	var (
 		body                               shape.SetBroker
 		urlFile, caFile, prefix, separator string
-		events                             bool
+		events, control                    bool
 		confirm                            cli.Confirmation
 	)
 	cmd := &cobra.Command{
@@ -44,8 +44,11 @@ A broker that cannot be read is saved too, and the exit code is 1. Needs the adm
 A project has one broker for each engine. Replacing one that has worked prints a warning, and a terminal asks first.
 
 With --events the server also listens to Celery's events. They show tasks, failures and workers without an agent, if the
-workers run with -E. It takes no task and sends nothing to a worker.`,
-		Example: `  signalbox brokers set --events
+workers run with -E. It takes no task and sends nothing to a worker.
+
+With --control, which includes --events, it also writes to the broker: it turns the workers' events on, asks what they do,
+carries out commands such as cancel, and sends exact retries.`,
+		Example: `  signalbox brokers set --control
   printenv CELERY_BROKER_URL | signalbox brokers set --url-file - --key-prefix shop:
   signalbox brokers set --url-file rabbitmq.url --ca-file ca.pem --queue mail --queue reports
   signalbox brokers set --engine rq --url-file redis.url`,
@@ -57,7 +60,7 @@ workers run with -E. It takes no task and sends nothing to a worker.`,
 		},
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			body.KeyPrefix, body.Separator = cli.IfChanged(cmd, "key-prefix", prefix), cli.IfChanged(cmd, "separator", separator)
-			body.Events = cli.IfChanged(cmd, "events", events)
+			body.Events, body.Control = cli.IfChanged(cmd, "events", events), cli.IfChanged(cmd, "control", control)
 			s := opts.Scope(cmd.Context())
 			if err := s.Err(); err != nil {
 				return err
@@ -89,12 +92,13 @@ workers run with -E. It takes no task and sends nothing to a worker.`,
 			if err != nil {
 				return err
 			}
-			return brokerOutcome(opts, &b.V, body.Events != nil)
+			return brokerOutcome(opts, &b.V, body.Events != nil || control)
 		},
 	}
 	fs := cmd.Flags()
 	fs.StringVar(&body.Engine, "engine", "celery", engine.Choices())
 	fs.BoolVar(&events, "events", false, "listen to Celery's events; --events=false stops that")
+	fs.BoolVar(&control, "control", false, "also ask and control Celery's workers, and send exact retries; --control=false only reads")
 	fs.StringVar(&urlFile, "url-file", "", "file with the URL; - is stdin")
 	fs.StringVar(&body.URL, "url", "", "the URL; other users of the machine can see arguments, so prefer --url-file for one with a password")
 	fs.StringVar(&caFile, "ca-file", "", "file with the certificates (PEM) to trust instead of the system's CAs; goes with the URL")
@@ -184,6 +188,7 @@ func showBroker(o *cli.Options, b *shape.Broker) error {
 	facts := [][2]string{{"engine", b.Engine}, {"broker", b.Target}, {"state", state}, {"checked", o.Out.When(&b.CheckedAt)},
 		{"key prefix", b.KeyPrefix}, {"separator", b.Separator}, {"queues", strings.Join(b.Queues, ", ")}, {"warning", cli.Text(b.Warning)}}
 	if b.Events != nil {
+		facts = append(facts, [2]string{"control", map[bool]string{true: "on", false: "off: the server only reads"}[b.Control]})
 		facts = append(facts, eventFacts(o, b.Events)...)
 	}
 	return o.Out.Facts(slices.DeleteFunc(facts, func(f [2]string) bool { return f[1] == "" })...)

@@ -102,8 +102,8 @@ with 1 when the agent could not retry one of its tasks.
 
 A command has a deadline: 60 seconds, unless --deadline or agent.command_timeout says otherwise.
 
---agent may be left out when the project has one agent. Repeating a request with the same --idempotency-key never issues
-it twice.`
+--agent may be left out when the project has one agent, or the server controls Celery's broker.
+Repeating a request with the same --idempotency-key never issues it twice.`
 
 func newCommandsIssueCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
@@ -156,7 +156,7 @@ func newIssueVerbCommand(opts *cli.Options, verb issueVerb) *cobra.Command {
 	if verb.question != "" {
 		confirm.Add(cmd)
 	}
-	f.add(cmd, opts, "the project's only agent")
+	f.add(cmd, opts, "the server, or the project's only agent")
 	cmd.Flags().StringVar(&f.idempotencyKey, "idempotency-key", "", "key that makes the request safe to repeat; 1 to 200 characters, unique in the project")
 	return cmd
 }
@@ -164,7 +164,7 @@ func newIssueVerbCommand(opts *cli.Options, verb issueVerb) *cobra.Command {
 // issue sends the request and shows what became of it.
 func issue(ctx context.Context, o *cli.Options, req issueRequest, f issueFlags) error {
 	s := o.Scope(ctx)
-	agentID, err := theAgent(ctx, s, f.agent)
+	agentID, err := namedAgent(ctx, s, f.agent)
 	if err != nil {
 		return err
 	}

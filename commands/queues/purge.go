@@ -143,7 +143,7 @@ func askName(o *cli.Options, yes bool, name string, depth int, force bool) error
 
 // purge issues the command and waits for its result.
 func purge(ctx context.Context, o *cli.Options, s *cli.Scope, body shape.PurgeQueue, f issueFlags, depth int) error {
-	agentID, err := theAgent(ctx, s, f.agent)
+	agentID, err := namedAgent(ctx, s, f.agent)
 	if err != nil {
 		return err
 	}

@@ -18,14 +18,13 @@ import (
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/optional"
 	"signalbox/commands/cli"
-	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
 const taskBatchLong = `
 
-` + taskForms + ` Each task gets one command. Without --agent it goes to
-the agent that last reported the task or, if that one is offline, to the only eligible one.
+` + taskForms + ` Each task gets one command. Without --agent the server sends it
+itself where it can, or else through the agent that last reported the task or the only eligible one.
 
 The exit code is 0 when every command was issued, with --wait when every one completed; 1 when one failed; 7 when one did
 not end in time; 8 when an agent is offline and its commands stay pending.`
@@ -177,8 +176,7 @@ type taskOutcome struct {
 	TaskID  string                     `json:"task_id"`
 	Command *cli.Record[shape.Command] `json:"command"`
 	Error   *string                    `json:"error"`
-	agentID string
-	end     task.RetryStatus // see endOf
+	end     task.RetryStatus           // see endOf
 }
 
 func (b *taskBatch) add(cmd *cobra.Command, opts *cli.Options) {
@@ -191,7 +189,8 @@ func (b *taskBatch) run(cmd *cobra.Command, o *cli.Options, args []string) error
 		return err
 	}
 	s := o.Scope(cmd.Context())
-	if err := s.Err(); err != nil {
+	agentID, err := namedAgent(cmd.Context(), s, b.agent)
+	if err != nil {
 		return err
 	}
 	out, err := b.plan(cmd.Context(), o, s, args)
@@ -214,7 +213,7 @@ func (b *taskBatch) run(cmd *cobra.Command, o *cli.Options, args []string) error
 		} else if b.again {
 			req.body = &shape.RequeueTask{TaskCommand: *task, Again: true}
 		}
-		c, away, err := postCommand(ctx, s, t.agentID, req, b.issueFlags)
+		c, away, err := postCommand(ctx, s, agentID, req, b.issueFlags)
 		switch {
 		case err == nil:
 			out[i].Command, offline = &c, offline || away
@@ -255,18 +254,8 @@ func sayResultIsOpen(o *cli.Options, out []taskOutcome) {
 	}
 }
 
-// plan settles every task and its agent first, so that a mistyped id leaves nothing half done.
+// plan identifies every task first, so that a mistyped id leaves nothing half done.
 func (b *taskBatch) plan(ctx context.Context, o *cli.Options, s *cli.Scope, args []string) (out []taskOutcome, err error) {
-	var named string
-	var agents []cli.Record[shape.Agent]
-	if b.agent != "" {
-		named, err = s.Resolve(ctx, "agent", b.agent)
-	} else {
-		err = s.Get(ctx, s.Path("agents"), nil, &agents)
-	}
-	if err != nil {
-		return nil, err
-	}
 	seen := map[TaskRef]bool{}
 	for _, arg := range args {
 		task, end, err := targetTask(ctx, s, o, TaskRef{b.engine, arg})
@@ -277,13 +266,7 @@ func (b *taskBatch) plan(ctx context.Context, o *cli.Options, s *cli.Scope, args
 			continue
 		}
 		seen[task] = true
-		t := taskOutcome{Engine: task.Engine, TaskID: task.TaskID, agentID: named, end: end}
-		if named == "" {
-			if t.agentID, err = agentFor(ctx, s, agents, task, b.action); err != nil {
-				return nil, err
-			}
-		}
-		out = append(out, t)
+		out = append(out, taskOutcome{Engine: task.Engine, TaskID: task.TaskID, end: end})
 	}
 	return out, nil
 }
@@ -315,34 +298,6 @@ func targetTask(ctx context.Context, s *cli.Scope, o *cli.Options, given TaskRef
 		return ref, end, err
 	}
 	return ref, end, nil
-}
-
-// agentFor chooses an agent. Those of a project may use different brokers, so one that told of the task comes first.
-func agentFor(ctx context.Context, s *cli.Scope, agents []cli.Record[shape.Agent], task TaskRef, action string) (string, error) {
-	if len(agents) == 1 {
-		return agents[0].V.ID, nil
-	}
-	const latest = 20 // those of Celery's own stream name no agent
-	filter := bind.Values(shape.EventFilter{Engine: task.Engine, TaskID: task.TaskID})
-	events, _, err := cli.List[shape.Event](ctx, s, s.Path("events"), filter, latest)
-	if err != nil && !fault.Is(err, fault.Forbidden) {
-		return "", err
-	}
-	online := func(a shape.Agent) bool { return a.State == "online" }
-	var witness []cli.Record[shape.Agent]
-	for i := 0; i < len(events) && len(witness) == 0; i++ {
-		witness = cli.Keep(agents, 1, func(a shape.Agent) bool { return a.ID == events[i].V.AgentID })
-	}
-	able := cli.Keep(agents, len(agents), func(a shape.Agent) bool { return slices.Contains(a.Capabilities[task.Engine], action) })
-	for _, choice := range [][]cli.Record[shape.Agent]{cli.Keep(witness, 1, online), cli.Keep(able, len(able), online), witness, able} {
-		if len(choice) == 1 {
-			return choice[0].V.ID, nil
-		}
-		if len(choice) > 1 {
-			break
-		}
-	}
-	return theAgent(ctx, s, "")
 }
 
 func showOutcomes(o *cli.Options, out []taskOutcome) error {

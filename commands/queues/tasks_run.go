@@ -45,7 +45,7 @@ warning. The exit code is 0 when the task was queued, however it ends; 1 when th
 			if err != nil {
 				return err
 			}
-			agentID, err := findSubmitter(ctx, s, f.agent, task.engine)
+			agentID, err := namedAgent(ctx, s, f.agent)
 			if err != nil {
 				return err
 			}
@@ -86,25 +86,6 @@ func checkRegistered(ctx context.Context, s *cli.Scope, o *cli.Options, task *ne
 		o.Out.Say("warning: no online %s worker has registered %s", cli.OneLine(all[0].Engine), cli.OneLine(task.name))
 	}
 	return nil
-}
-
-// findSubmitter finds the agent for a new task; engine may be "". Agents may use different brokers, so it never picks one of several.
-func findSubmitter(ctx context.Context, s *cli.Scope, named, engine string) (string, error) {
-	if named == "" {
-		var agents []cli.Record[shape.Agent]
-		if err := s.Get(ctx, s.Path("agents"), nil, &agents); err != nil {
-			return "", err
-		}
-		able := cli.Keep(agents, 2, func(a shape.Agent) bool {
-			return a.State == "online" && slices.ContainsFunc(a.EngineAdapters, func(e string) bool {
-				return cmp.Or(engine, e) == e && slices.Contains(a.Capabilities[e], "submit_task")
-			})
-		})
-		if len(able) == 1 {
-			return able[0].V.ID, nil
-		}
-	}
-	return theAgent(ctx, s, named)
 }
 
 // showQueued prints the task that a completed command has queued.

@@ -26,7 +26,7 @@ func brokerRoutes() []route {
 
 func showBroker(b *broker.Broker) shape.Broker {
 	out := shape.Broker{ID: b.ID.String(), Engine: b.Engine, Kind: string(b.Kind), Target: b.Target, KeyPrefix: b.KeyPrefix,
-		Separator: b.Separator, Queues: texts(b.Queues), State: "connected", Warning: optional.Of(b.Warning),
+		Separator: b.Separator, Queues: texts(b.Queues), Control: b.Control, State: "connected", Warning: optional.Of(b.Warning),
 		CheckedAt: shape.Time(b.CheckedAt), CreatedAt: shape.Time(b.CreatedAt), UpdatedAt: shape.Time(b.UpdatedAt)}
 	if b.Error != "" {
 		out.State, out.Error, out.FailingSince = "unreachable", new("the broker "+b.Error), maybe(&b.FailingSince)
@@ -66,7 +66,7 @@ func (a *API) setBroker(c *call, in shape.SetBroker) (shape.Broker, error) {
 		return shape.Broker{}, err
 	}
 	b, err := a.Brokers.Set(c.Context(), c.who, c.project, broker.Change{Engine: in.Engine, URL: secret.NewText(in.URL), CA: in.CA,
-		KeyPrefix: in.KeyPrefix, Separator: in.Separator, Queues: in.Queues, Events: in.Events})
+		KeyPrefix: in.KeyPrefix, Separator: in.Separator, Queues: in.Queues, Events: in.Events, Control: in.Control})
 	return showBroker(&b), err
 }
 

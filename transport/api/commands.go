@@ -29,7 +29,11 @@ func commandRoutes() []route {
 }
 
 func showCommand(c *command.Command) shape.Command {
-	return shape.Command{ID: c.ID.String(), ProjectID: c.ProjectID.String(), AgentID: idOrNull(c.AgentID),
+	agentID := idOrNull(c.AgentID)
+	if c.ByServer {
+		agentID = nil
+	}
+	return shape.Command{ID: c.ID.String(), ProjectID: c.ProjectID.String(), AgentID: agentID, ByServer: c.ByServer,
 		IssuedBy: c.IssuedBy, IssuedByName: c.IssuedByName, RuleName: c.RuleName,
 		Action: c.Action, TargetType: c.TargetType, TargetID: c.TargetID, Payload: raw(c.Payload),
 		Status: string(c.Status), Result: raw(c.Result), Error: c.Error, IssuedAt: shape.Time(c.IssuedAt),

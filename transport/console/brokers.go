@@ -43,7 +43,7 @@ func newBrokerForm(v *visit) (*form, error) {
 	if len(engines) == 0 {
 		return &form{Title: "Connect a broker", Text: []string{"Each engine has its broker already."}, Cancel: v.projectURL("queues")}, nil
 	}
-	f := v.brokerForm(shape.Broker{Engine: engines[0].Value}, true,
+	f := v.brokerForm(shape.Broker{Engine: engines[0].Value, Control: true}, true,
 		field{Name: "engine", Label: "Engine", Kind: "select", Options: engines, Value: engines[0].Value},
 		field{Required: true, Help: "As in Celery's broker_url: redis://, rediss://, sentinel://, amqp:// or amqps://."})
 	f.Title, f.Verb = "Connect a broker", "Connect"
@@ -75,7 +75,7 @@ func editBrokerForm(v *visit) (*form, error) {
 func (v *visit) brokerForm(b shape.Broker, events bool, choice, url field) *form {
 	url.Name, url.Label, url.Kind, url.Autocomplete = "url", "Broker URL", "password", "new-password"
 	f := &form{Cancel: v.projectURL("queues"), CLI: v.cli("brokers", "set", "--engine", b.Engine),
-		Text: []string{"Signalbox counts the queues every 10 seconds. It takes no task and sends nothing. The URL is encrypted and never shown again."},
+		Text: []string{"Signalbox counts the queues every 10 seconds. The URL is encrypted and never shown again."},
 		Fields: []field{choice, url,
 			{Name: "key_prefix", Label: "Key prefix", Value: b.KeyPrefix,
 				Help: "Redis only: Celery's global_keyprefix, RQ_KEY_PREFIX or Dramatiq's namespace, if you set one."},
@@ -87,8 +87,10 @@ func (v *visit) brokerForm(b shape.Broker, events bool, choice, url field) *form
 	if b.Engine == engine.Celery {
 		f.Fields = slices.Insert(f.Fields, 2, field{Name: "events", Kind: "checkbox", Value: tickedIf(events), Label: "Listen to Celery’s events",
 			Help: "Celery only. Shows tasks, failures and workers without an agent, if the workers run with -E. Arguments are stored, " +
-				"with recognizable secrets and email addresses masked."})
-		f.CLI = v.cli("brokers", "set", "--events")
+				"with recognizable secrets and email addresses masked."},
+			field{Name: "control", Kind: "checkbox", Value: tickedIf(b.Control), Label: "Control Celery’s workers (recommended)",
+				Help: "Needs the events. Signalbox then writes to the broker: it asks workers what they do, cancels tasks and sends exact retries."})
+		f.CLI = v.cli("brokers", "set", "--control")
 	}
 	return f
 }
@@ -99,6 +101,7 @@ func (v *visit) saveBroker(was shape.Broker, chosen func(name string) bool) (*pa
 		KeyPrefix: ifEdited(chosen("key_prefix"), v.value("key_prefix")), Separator: ifEdited(chosen("separator"), v.value("separator"))}
 	if body.Engine == engine.Celery {
 		body.Events = ifEdited(chosen("events"), v.value("events") != "")
+		body.Control = ifEdited(chosen("control"), v.value("control") != "")
 	}
 	if chosen("queues") {
 		body.Queues = append([]string{}, v.lineValues("queues")...)

@@ -1,5 +1,5 @@
 // Package broker knows how a project's brokers are: by reading those that the project names, and from what agents report of
-// their own connections. It also listens to Celery's events. Nothing here sends a task to a broker or takes one from it.
+// their own connections. It also listens to Celery's events, and carries out commands where it may control Celery's broker.
 package broker
 
 import (
@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
@@ -53,9 +54,10 @@ type Broker struct {
 	CreatedAt, UpdatedAt time.Time
 	Intake
 
-	Events bool              // the server is to listen to Celery's events
-	Stream task.StreamStatus // read only with Events, and only by Listened, Set and Status
-	Gaps   task.Gaps         // likewise, by Set and Status
+	Events  bool              // the server is to listen to Celery's events
+	Control bool              // it may write to the broker; only with Events
+	Stream  task.StreamStatus // read only with Events, and only by Listened, Set and Status
+	Gaps    task.Gaps         // likewise, by Set and Status
 
 	projectID uuid.UUID
 	active    bool // the project is not archived
@@ -134,6 +136,7 @@ type Options struct {
 	// Subscribe's context bounds only the subscribing. The events go to Router.
 	Subscribe func(context.Context, Settings) (Subscription, error)
 	Router    *task.Router
+	Commands  *command.Commands
 	// Grace is how long an outage must last before it raises an alert.
 	Grace time.Duration
 	// OnDepths and OnOutage run in the transaction that stores their cause. OnOutage is called once for each outage.

@@ -12,7 +12,7 @@ import (
 
 const sqlBrokers = `SELECT b.id, b.project_no, b.engine, b.kind, b.target, b.sealed, b.layout, b.revision,
 latest('brokers.checked_at', b.rowid, b.checked_at), b.error, b.warning,
-b.failing_since, b.alerted, b.created_at, b.updated_at, b.events, p.id, p.is_active FROM brokers b JOIN projects p USING (project_no)`
+b.failing_since, b.alerted, b.created_at, b.updated_at, b.events, b.control, p.id, p.is_active FROM brokers b JOIN projects p USING (project_no)`
 
 // layoutColumn is the JSON in the column layout.
 type layoutColumn struct {
@@ -24,7 +24,7 @@ type layoutColumn struct {
 func scanBroker(row *store.Row) (b Broker, err error) {
 	var kind, layout string
 	if err := row.Scan(&b.ID, &b.ProjectNo, &b.Engine, &kind, &b.Target, &b.sealed, &layout, &b.revision, &b.CheckedAt, &b.Error, &b.Warning,
-		&b.FailingSince, &b.Alerted, &b.CreatedAt, &b.UpdatedAt, &b.Events, &b.projectID, &b.active); err != nil {
+		&b.FailingSince, &b.Alerted, &b.CreatedAt, &b.UpdatedAt, &b.Events, &b.Control, &b.projectID, &b.active); err != nil {
 		return b, err
 	}
 	b.Kind = Kind(kind)
@@ -64,10 +64,17 @@ func putBroker(tx *store.Tx, b *Broker) error {
 		return err
 	}
 	_, err = tx.Exec(`REPLACE INTO brokers (id, project_no, engine, kind, target, sealed, layout, revision, checked_at, error, warning,
-failing_since, alerted, created_at, updated_at, events) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`, b.ID, b.ProjectNo, b.Engine,
+failing_since, alerted, created_at, updated_at, events, control) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`, b.ID, b.ProjectNo, b.Engine,
 		string(b.Kind), b.Target, b.sealed, layout, b.revision, b.CheckedAt, b.Error, b.Warning, b.FailingSince, b.Alerted, b.CreatedAt,
-		b.UpdatedAt, b.Events)
+		b.UpdatedAt, b.Events, b.Control)
 	return err
+}
+
+// isControlledElsewhere reports whether another project controls the same broker.
+func isControlledElsewhere(tx store.Reader, b *Broker) (found bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM brokers JOIN projects USING (project_no) WHERE control AND is_active AND project_no <> ?
+AND target = ? AND layout ->> 'key_prefix' = ?)`, b.ProjectNo, b.Target, b.KeyPrefix).Scan(&found)
+	return found, err
 }
 
 func deleteBroker(tx *store.Tx, id uuid.UUID) error {

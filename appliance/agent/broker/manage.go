@@ -32,7 +32,7 @@ type Change struct {
 	CA                   string // goes with the URL
 	KeyPrefix, Separator *string
 	Queues               []string
-	Events               *bool
+	Events, Control      *bool // control needs events, so each follows the other unless it is given too
 }
 
 // credentials are what is sealed.
@@ -90,6 +90,9 @@ func (s *Service) Set(ctx context.Context, who access.Principal, p access.Projec
 		if stored.revision != b.revision {
 			return fault.New(fault.Conflict, "the broker was changed by another request; try again")
 		}
+		if err := b.takeControl(tx); err != nil {
+			return err
+		}
 		action := "broker.updated"
 		if b.revision == 0 {
 			action, b.CreatedAt = "broker.created", tx.Now()
@@ -114,6 +117,21 @@ func (s *Service) Set(ctx context.Context, who access.Principal, p access.Projec
 		return b, err
 	}
 	return b, s.tryEvents(ctx, &b)
+}
+
+// takeControl allows one project for each broker, because two would each take some of its reports.
+func (b *Broker) takeControl(tx *store.Tx) error {
+	if !b.Control {
+		return nil
+	}
+	taken, err := isControlledElsewhere(tx, b)
+	if err != nil {
+		return err
+	}
+	if taken {
+		return fault.Field("control", "is on for this broker in another project already")
+	}
+	return task.EnsureStream(tx, b.ProjectNo)
 }
 
 // tryEvents subscribes at once, so that a missing permission shows as soon as a mistake in the URL does.
@@ -170,7 +188,8 @@ func (b *Broker) changeLayout(c Change) error {
 		b.KeyPrefix, b.Separator = "", ""
 	}
 	b.KeyPrefix, b.Separator = *cmp.Or(c.KeyPrefix, &b.KeyPrefix), *cmp.Or(c.Separator, &b.Separator)
-	b.Events = *cmp.Or(c.Events, &b.Events)
+	b.Events = *cmp.Or(c.Events, new(b.Events || optional.Value(c.Control)))
+	b.Control = *cmp.Or(c.Control, new(b.Control && b.Events))
 	if c.Queues != nil {
 		b.Queues = slices.Compact(slices.Sorted(slices.Values(c.Queues)))
 	}
@@ -183,6 +202,10 @@ func (b *Broker) changeLayout(c Change) error {
 		return fault.Field("key_prefix", "applies only to Redis")
 	case b.KeyPrefix != "" && !slices.Contains([]string{Celery, engine.RQ, engine.Dramatiq}, b.Engine):
 		return fault.Field("key_prefix", "applies only to celery, rq and dramatiq; name the queues instead")
+	case b.Control && b.Engine != Celery:
+		return fault.Field("control", "applies only to Celery")
+	case b.Control && !b.Events:
+		return fault.Field("control", "needs events")
 	case b.Events && b.Engine != Celery:
 		return fault.Field("events", "applies only to Celery")
 	case b.Separator != "" && (b.Kind != Redis || b.Engine != Celery):
@@ -222,7 +245,7 @@ func (s *Service) Remove(ctx context.Context, who access.Principal, projectNo in
 }
 
 func (s *Service) audit(tx *store.Tx, who access.Principal, action string, b *Broker) error {
-	metadata, err := json.Marshal(map[string]any{"engine": b.Engine, "target": b.Target, "events": b.Events})
+	metadata, err := json.Marshal(map[string]any{"engine": b.Engine, "target": b.Target, "events": b.Events, "control": b.Control})
 	if err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ type Standing struct {
 	rank     int
 }
 
-// Able judges every agent of a project for an action of an engine, the best target first: those that reported the engine
+// Able judges every agent of a project for an action of an engine, the best target first: the server, those that reported the engine
 // over a WebSocket, others that reported it, and last those that report nothing, as long-poll agents do
 // (agents E.5, F.8). Those whose sessions are all silent follow, and then those that cannot take it, each with the reason.
 func (c *Commands) Able(ctx context.Context, projectNo int64, action, engine string) (list []Standing, err error) {
@@ -51,7 +51,14 @@ func (c *Commands) AbleIn(tx store.Reader, projectNo int64, action, engine strin
 	if err != nil {
 		return nil, err
 	}
-	out := make([]Standing, 0, len(agents))
+	out := make([]Standing, 0, len(agents)+1)
+	server, serves, err := c.serverFor(tx, projectNo, action)
+	if err != nil {
+		return nil, err
+	}
+	if serves && engine == published.Celery && !spec.RetryFamily { // whether it can retry depends on the task
+		out = append(out, Standing{No: server.No, ID: server.ID, Name: server.Name, Able: true, rank: -1})
+	}
 	for i := range agents {
 		a := &agents[i]
 		s := Standing{No: a.No, ID: a.ID, Name: a.Name, State: a.State, Reported: a.ReportedInventory()}

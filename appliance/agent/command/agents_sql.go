@@ -24,6 +24,12 @@ func SelectAgent(tx store.Reader, projectNo int64, id uuid.UUID) (Agent, error) 
 	return queryAgent(tx, `a.id = ? AND a.project_no = ?`, id, projectNo)
 }
 
+// SelectServer finds the hidden agent that stands for the server, if the server may control the project's Celery broker.
+func SelectServer(tx store.Reader, projectNo int64) (Agent, error) {
+	return queryAgent(tx, `a.agent_no = (SELECT s.agent_no FROM event_streams s JOIN brokers b USING (project_no)
+		WHERE s.project_no = ? AND b.engine = 'celery' AND b.control)`, projectNo)
+}
+
 // agentByNo finds an agent by its number, also when it is revoked.
 func agentByNo(tx store.Reader, agentNo int64) (Agent, error) {
 	return queryAgent(tx, `a.agent_no = ?`, agentNo)
@@ -34,9 +40,9 @@ func queryAgent(tx store.Reader, where string, args ...any) (Agent, error) {
 	var engines, schedulers, capabilities string
 	var seen, connected, revoked time.Time
 	err := tx.QueryRow(`SELECT a.agent_no, a.id, a.name, a.project_no, p.id, p.is_active, a.state, `+agent.SQLLastSeen+`,
-		a.last_connect_at, a.revoked_at, a.engine_adapters, a.scheduler_adapters, a.capabilities`+agent.FromAgents+` WHERE `+where, args...).
+		a.last_connect_at, a.revoked_at, a.engine_adapters, a.scheduler_adapters, a.capabilities, a.is_stream`+agent.FromAgents+` WHERE `+where, args...).
 		Scan(&a.No, &a.ID, &a.Name, &a.ProjectNo, &a.ProjectID, &a.ProjectActive, &a.State, &seen, &connected, &revoked,
-			&engines, &schedulers, &capabilities)
+			&engines, &schedulers, &capabilities, &a.IsServer)
 	if err != nil {
 		return Agent{}, err
 	}
@@ -52,7 +58,7 @@ func queryAgent(tx store.Reader, where string, args ...any) (Agent, error) {
 
 // agentAlive reports whether the agent is revoked or its project archived: the check before every claim.
 func agentAlive(tx store.Reader, agentNo int64) (revoked, archived bool, err error) {
-	err = tx.QueryRow(`SELECT a.revoked_at IS NOT NULL, p.is_active = 0`+agent.FromAgents+` WHERE a.agent_no = ?`, agentNo).
+	err = tx.QueryRow(`SELECT a.revoked_at IS NOT NULL AND NOT a.is_stream, p.is_active = 0`+agent.FromAgents+` WHERE a.agent_no = ?`, agentNo).
 		Scan(&revoked, &archived)
 	return revoked, archived, err
 }

@@ -231,12 +231,14 @@ func (c *Commands) claimAsRead(tx *store.Tx, p agent.Peer, cmd Command) (cl Clai
 	if err != nil {
 		return Claimed{}, false, c.failUnreadable(tx, cmd, fault.Message(err))
 	}
-	delivery, err := insertDelivery(tx, Delivery{CommandNo: no, Transport: p.Transport, Session: p.Session,
-		Worker: p.Worker, ClaimedAt: now, Outcome: DeliveryInFlight})
-	if err != nil {
-		return Claimed{}, false, err
+	delivery, detail := int64(0), "the server"
+	if !cmd.ByServer {
+		detail = describePeer(p)
+		if delivery, err = insertDelivery(tx, Delivery{CommandNo: no, Transport: p.Transport, Session: p.Session,
+			Worker: p.Worker, ClaimedAt: now, Outcome: DeliveryInFlight}); err != nil {
+			return Claimed{}, false, err
+		}
 	}
-	detail := describePeer(p)
 	if err := c.put(tx, cmd, next, event, &detail); err != nil {
 		return Claimed{}, false, err
 	}

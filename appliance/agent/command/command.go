@@ -38,6 +38,7 @@ type Command struct {
 	ProjectID      uuid.UUID
 	AgentNo        int64
 	AgentID        uuid.UUID
+	ByServer       bool // the agent is the one that stands for the server
 	IssuedBy       *string
 	IssuedByName   *string // of that person or API key
 	RuleName       *string // of the automation rule that issued it with their permissions

@@ -68,6 +68,8 @@ type Options struct {
 	Refused    *refusal.Book // for Explain; may be nil
 	// Arguments encrypts the secrets in arguments when a command is issued, and decrypts them when it is claimed.
 	Arguments *argument.Sealer
+	// ServerActions are those that the server carries out itself where it may control Celery's broker.
+	ServerActions []string
 	// RecordEnd stores an end that reconcile_task has found: task.Router.RecordEnd.
 	RecordEnd func(tx *store.Tx, from agent.Peer, end task.End) error
 }

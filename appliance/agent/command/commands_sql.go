@@ -15,7 +15,7 @@ const commandColumns = `c.command_no, c.id, c.project_no, p.id, coalesce(c.agent
 	c.target_type, c.target_id, c.payload, c.sealed, coalesce(c.retry_engine, ''), c.idempotency_key, c.status, c.result, c.error,
 	c.issued_at, c.dispatched_at, c.acked_at, c.completed_at, c.timeout_at, c.source_ip, coalesce(c.parent_no, 0),
 	coalesce(c.timeout_seconds, 0), c.on_hold, c.skipped, ` + task.SQLRuleName + `, ` + sqlOfLostTask + `, ` + sqlStateOfCancelledTask + `,
-	` + sqlRetryNote + `, c.withdrew_retry, ` + sqlCancelledTaskStarted
+	` + sqlRetryNote + `, c.withdrew_retry, ` + sqlCancelledTaskStarted + `, a.is_stream IS 1`
 
 const sqlOfLostTask = `iif(c.action = 'retry_task', EXISTS (SELECT 1 FROM tasks t WHERE t.project_no = c.project_no AND t.engine = c.retry_engine
 	AND t.task_id = substr(c.target_id, length(c.retry_engine) + 2) AND ` + task.SQLMissing + `), 0)`
@@ -87,7 +87,7 @@ func (r *commandRow) dest() []any {
 	return []any{&c.No, &c.ID, &c.ProjectNo, &c.ProjectID, &c.AgentNo, &r.agentID, &c.IssuedBy, &c.IssuedByName, &c.Action,
 		&c.TargetType, &c.TargetID, &c.Payload, &c.Sealed, &c.RetryEngine, &c.IdempotencyKey, &c.Status, &c.Result, &c.Error,
 		&c.IssuedAt, &r.dispatched, &r.acked, &r.completed, &c.TimeoutAt, &c.SourceIP, &c.ParentNo, &r.timeoutSeconds,
-		&c.OnHold, &r.skipped, &c.RuleName, &c.OfLostTask, &c.TaskState, &c.RetryNote, &c.WithdrewRetry, &c.TaskStarted}
+		&c.OnHold, &r.skipped, &c.RuleName, &c.OfLostTask, &c.TaskState, &c.RetryNote, &c.WithdrewRetry, &c.TaskStarted, &c.ByServer}
 }
 
 func (r *commandRow) command() Command {

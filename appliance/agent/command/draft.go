@@ -8,6 +8,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/google/uuid"
+
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/optional"
@@ -258,7 +260,7 @@ func (d *draft) matches(stored Command, payload []byte, target Agent) (bool, err
 	if d.spec.Name == "schedule.fire" {
 		return true, nil
 	}
-	if stored.AgentNo != target.No {
+	if stored.AgentNo != target.No && d.req.AgentID != uuid.Nil && !stored.ByServer {
 		return false, nil
 	}
 	a, err := comparablePayload(stored.Payload, d.derived)

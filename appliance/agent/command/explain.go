@@ -129,15 +129,17 @@ func explain(in explainInput) Explanation {
 		e.say("It is child %d of %d of bulk retry %s, which is %s; children are claimed before other commands.", in.bulk.Position,
 			in.bulk.Total, in.bulk.ParentID, in.bulk.ParentStatus)
 	}
-	switch in.cmd.Status {
-	case Pending:
+	switch {
+	case in.cmd.Status.Terminal():
+		e.ended()
+	case in.cmd.ByServer:
+		e.byTheServer()
+	case in.cmd.Status == Pending:
 		e.candidates()
 		e.pending()
-	case Dispatched:
+	default:
 		e.candidates()
 		e.dispatched()
-	default:
-		e.ended()
 	}
 	if !in.cmd.Status.Terminal() || in.cmd.Status == TimedOut {
 		e.out.Sentences.Add(in.refused...)
@@ -162,7 +164,11 @@ func (e *explanation) issued() {
 	if e.rule.name != "" {
 		by = fmt.Sprintf("automation rule %s, with the permissions of %s,", e.rule.name, by)
 	}
-	e.say("%s for agent %s was issued by %s at %s.", e.cmd.Action, e.agentName(), by, e.when(e.cmd.IssuedAt))
+	receiver := "agent " + e.agentName()
+	if e.cmd.ByServer {
+		receiver = "Celery's broker"
+	}
+	e.say("%s for %s was issued by %s at %s.", e.cmd.Action, receiver, by, e.when(e.cmd.IssuedAt))
 	if e.rule.name != "" {
 		e.say("The rule fired because %s.", e.rule.reason)
 	}

@@ -214,6 +214,10 @@ func (e *explanation) ended() {
 // whyTimeout says what had not happened at the deadline.
 func (e *explanation) whyTimeout(d *Delivery) string {
 	switch {
+	case e.cmd.ByServer && e.cmd.DispatchedAt == nil:
+		return "the server did not send it"
+	case e.cmd.ByServer:
+		return "the server stopped while it was sending it, so the broker may or may not have received it"
 	case e.cmd.DispatchedAt == nil:
 		return "it was never delivered to the agent"
 	case e.cmd.Action == "restart_worker" && e.cmd.Result != nil:

@@ -25,8 +25,8 @@ import (
 // IssueRequest asks for a command.
 type IssueRequest struct {
 	ProjectNo   int64
-	ProjectSlug string // used when ProjectNo is 0
-	AgentID     uuid.UUID
+	ProjectSlug string    // used when ProjectNo is 0
+	AgentID     uuid.UUID // zero: see receiver
 	Action      string
 	TargetType  string  // "" is the action's own
 	TargetID    *string // nil: taken from the payload
@@ -107,7 +107,7 @@ func (c *Commands) Issue(ctx context.Context, p access.Principal, r IssueRequest
 	if err != nil {
 		return Issued{}, fmt.Errorf("issue %s: %w", d.spec.Name, err)
 	}
-	if !out.Replayed && out.Command.Status == Pending && target.State != agent.Online && !c.connected(target.ID) {
+	if !out.Replayed && out.Command.Status == Pending && !target.IsServer && target.State != agent.Online && !c.connected(target.ID) {
 		return out, fault.New(fault.AgentOffline, "agent %s is offline: the command stays pending until %s", target.Name,
 			rawjson.FormatTime(out.Command.TimeoutAt)).
 			With("agent_id", target.ID.String()).With("command_id", out.Command.ID.String())
@@ -150,12 +150,9 @@ func (c *Commands) admitted(tx *store.Tx, d *draft) (Agent, error) {
 	if err != nil {
 		return Agent{}, notFoundAs(err, "project not found")
 	}
-	target, err := SelectAgent(tx, project.No, d.req.AgentID)
-	if err == nil && target.RevokedAt != nil {
-		err = fault.New(fault.NotFound, "agent not found")
-	}
+	target, err := c.receiver(tx, project.No, d)
 	if err != nil {
-		return Agent{}, notFoundAs(err, "agent not found")
+		return Agent{}, err
 	}
 	if err := admit(&target, d.spec, d.doc.Root()); err != nil {
 		return target, err
@@ -211,7 +208,7 @@ func (c *Commands) issue(tx *store.Tx, p access.Principal, d *draft, target Agen
 	}
 	now := tx.Now()
 	cmd := Command{ID: uuid.New(), ProjectNo: target.ProjectNo, ProjectID: target.ProjectID, AgentNo: target.No,
-		AgentID: target.ID, IssuedBy: optional.Of(truncate.Runes(p.ID, 64)), IssuedByName: issuerName(p),
+		AgentID: target.ID, ByServer: target.IsServer, IssuedBy: optional.Of(truncate.Runes(p.ID, 64)), IssuedByName: issuerName(p),
 		Action: d.spec.Name, TargetType: d.targetType,
 		TargetID: d.targetID, Payload: payload, Sealed: sealed, RetryEngine: d.retryEngine(), IdempotencyKey: d.req.IdempotencyKey,
 		ParentNo: d.req.ParentNo, Status: Pending, IssuedAt: now, Timeout: d.req.Timeout,

@@ -109,28 +109,32 @@ func (c *Commands) ApplyResult(tx *store.Tx, p agent.Peer, frameID string, paylo
 	if r.err, err = explainError(tx, cmd, r.err); err != nil {
 		return err
 	}
-	withResult := cmd
-	withResult.Result = r.stored(cmd)
-	if err := c.reportRetries(tx, cmd, r); err != nil {
+	if err := c.recordResult(tx, cmd, r); err != nil || cmd.Status.Terminal() {
 		return err
-	}
-	if err := c.answered(tx, withResult, r.success, r.err); err != nil {
-		return err
-	}
-	if cmd.Status.Terminal() {
-		tx.AfterCommit(func() { c.opts.Observer.CommandLateResult(cmd.Status) })
-		return nil
 	}
 	if len(seen.restarting) > 0 {
 		return c.awaitRestart(tx, cmd, r.result, seen.restarting)
 	}
-	if err := c.end(tx, cmd, r.success, withResult.Result, r.err); err != nil {
+	if err := c.end(tx, cmd, r.success, r.stored(cmd), r.err); err != nil {
 		return err
 	}
 	if !r.success {
 		return c.reconcile(tx, p, cmd, rawjson.Value{})
 	}
 	return c.reconcile(tx, p, cmd, r.result)
+}
+
+// recordResult does what a result entails even if it comes too late to change its command.
+func (c *Commands) recordResult(tx *store.Tx, cmd Command, r resultFrame) error {
+	if cmd.Status.Terminal() {
+		tx.AfterCommit(func() { c.opts.Observer.CommandLateResult(cmd.Status) })
+	}
+	if err := c.reportRetries(tx, cmd, r); err != nil {
+		return err
+	}
+	withResult := cmd
+	withResult.Result = r.stored(cmd)
+	return c.answered(tx, withResult, r.success, r.err)
 }
 
 // stored is the result as it is kept. The agents of Dramatiq and RQ call the task that a retry made task_id. It is added as

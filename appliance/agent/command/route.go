@@ -46,7 +46,7 @@ func ParseRoute(route string, body []byte) (IssueRequest, error) {
 	return r, nil
 }
 
-// ParseGeneric reads the body of POST /commands: {agent_id, action, target_type?, target_id?, payload?,
+// ParseGeneric reads the body of POST /commands: {agent_id?, action, target_type?, target_id?, payload?,
 // idempotency_key?, timeout_seconds?} for any action of the table.
 func ParseGeneric(body []byte) (IssueRequest, error) {
 	doc, root, err := parseBody(body)
@@ -113,13 +113,12 @@ var fieldTimeout = ActionField{Name: "timeout_seconds", Kind: KindInt, Min: 1, M
 
 // commonFields reads what every issue request has.
 func commonFields(root rawjson.Value) (r IssueRequest, err error) {
-	text, ok := root.Get("agent_id").Str()
-	if !ok {
-		return r, fault.Field("agent_id", "is required and must be a UUID")
+	if named := root.Get("agent_id"); !named.IsAbsent() {
+		if r.AgentID, err = uuid.Parse(stringOf(named)); err != nil || r.AgentID == uuid.Nil {
+			return r, fault.Field("agent_id", "must be a UUID")
+		}
 	}
-	if r.AgentID, err = uuid.Parse(text); err != nil {
-		return r, fault.Field("agent_id", "must be a UUID")
-	}
+	var ok bool
 	if r.IdempotencyKey, ok = optionalText(root.Get("idempotency_key")); !ok {
 		return r, fault.Field("idempotency_key", "must be a string")
 	}

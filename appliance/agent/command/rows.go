@@ -13,6 +13,7 @@ type Agent struct {
 	No            int64
 	ID            uuid.UUID
 	Name          string
+	IsServer      bool // see SelectServer
 	ProjectNo     int64
 	ProjectID     uuid.UUID
 	ProjectActive bool

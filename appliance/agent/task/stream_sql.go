@@ -36,6 +36,12 @@ VALUES (?1, ?2, 'Celery events', 'none' || hex(randomblob(30)), '0', 'unknown', 
 	return s, err
 }
 
+// EnsureStream creates the hidden agent that stands for the server, if the project has none yet.
+func EnsureStream(tx *store.Tx, projectNo int64) error {
+	_, err := ensureStream(tx, projectNo)
+	return err
+}
+
 func setStreamListening(tx *store.Tx, projectNo int64, since time.Time) (agentNo int64, err error) {
 	s, err := ensureStream(tx, projectNo)
 	if err == nil && s.State == StreamListening { // the end of the last subscription could not be stored

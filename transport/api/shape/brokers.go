@@ -9,6 +9,7 @@ type SetBroker struct {
 	Separator *string  `json:"separator,omitzero" limit:"bytes=255" doc:"Redis: Celery's sep, if it is not recognised"`
 	Queues    []string `json:"queues,omitzero" check:"max=100" limit:"eachbytes=255" doc:"Counted even if no agent has reported them"`
 	Events    *bool    `json:"events,omitzero" doc:"Celery: listen to its events, which show tasks and workers without an agent"`
+	Control   *bool    `json:"control,omitzero" doc:"Celery: let the server write to the broker, to ask and control workers and to send exact retries. Turns events on"`
 }
 
 // Broker is a broker that the server reads.
@@ -26,6 +27,7 @@ type Broker struct {
 	FailingSince *Time         `json:"failing_since"`
 	NeverRead    bool          `json:"never_read" doc:"No read of this target has succeeded yet"`
 	Events       *BrokerEvents `json:"events" doc:"null unless the server is to listen to Celery's events"`
+	Control      bool          `json:"control" doc:"The server may write to the broker"`
 	CheckedAt    Time          `json:"checked_at"`
 	CreatedAt    Time          `json:"created_at"`
 	UpdatedAt    Time          `json:"updated_at"`

@@ -138,7 +138,8 @@ type DeadLetterPage struct {
 type Command struct {
 	ID           string          `json:"id"`
 	ProjectID    string          `json:"project_id"`
-	AgentID      *string         `json:"agent_id" doc:"Null for the parent of a bulk retry"`
+	AgentID      *string         `json:"agent_id" doc:"Null for the parent of a bulk retry, and with by_server"`
+	ByServer     bool            `json:"by_server,omitempty" doc:"The server sends it to Celery's broker itself"`
 	IssuedBy     *string         `json:"issued_by"`
 	IssuedByName *string         `json:"issued_by_name,omitempty" doc:"Name of the user or API key"`
 	RuleName     *string         `json:"rule_name,omitempty" doc:"Automation rule that issued it, with the permissions of issued_by"`

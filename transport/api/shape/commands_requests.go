@@ -28,7 +28,7 @@ type CommandRequest interface{ Options() *CommandOptions }
 
 // CommandOptions are the fields that all those bodies share.
 type CommandOptions struct {
-	AgentID        UUID   `json:"agent_id" limit:"required"`
+	AgentID        UUID   `json:"agent_id,omitzero" doc:"Default: the server, where it controls Celery's broker; else the only agent that fits"`
 	IdempotencyKey string `json:"idempotency_key,omitzero" limit:"min=1,max=200" doc:"A repeat with the same key returns the same command"`
 	TimeoutSeconds int    `json:"timeout_seconds,omitzero" limit:"min=1,max=86400" doc:"Default: agent.command_timeout"`
 }
