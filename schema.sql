@@ -436,6 +436,27 @@ CREATE INDEX commands_triggers ON commands (project_no, completed_at) WHERE acti
 -- Children of a bulk retry are claimed before anything else.
 CREATE INDEX commands_children ON commands (agent_no, issued_at, command_no) WHERE parent_no IS NOT NULL AND status = 'pending';
 
+-- What the Python module has reported of a Celery task's latest failure (task/failure_reports.go).
+CREATE TABLE failure_reports (
+  task_no    INTEGER PRIMARY KEY REFERENCES tasks (task_no) ON DELETE CASCADE,
+  route      TEXT    NOT NULL,              -- the queue of a rebuilt retry; '': unknown
+  steps      INTEGER NOT NULL,              -- that wait for the task
+  in_chord   INTEGER NOT NULL,
+  is_first   INTEGER NOT NULL,              -- Celery's own retries have not changed the message
+  left_out   TEXT    NOT NULL,              -- why the report had no message
+  is_retried INTEGER NOT NULL,              -- so the message is to be deleted once the work is done
+  sealed     BLOB                           -- the message, encrypted under the master secret
+) STRICT;
+CREATE INDEX failure_reports_retried ON failure_reports (task_no) WHERE is_retried AND sealed IS NOT NULL;
+
+-- How the server takes the reports of a project's workers.
+CREATE TABLE report_queues (
+  project_no INTEGER PRIMARY KEY REFERENCES projects (project_no),
+  problem    TEXT    NOT NULL DEFAULT '',
+  lost       INTEGER NOT NULL DEFAULT 0,    -- failures that workers could not report, and reports that could not be read
+  lost_at    INTEGER
+) STRICT;
+
 -- What became of each retry of a task (task/retry_status.go). A row stays until both its task and its command are gone.
 CREATE TABLE task_retries (
   project_no       INTEGER NOT NULL,
@@ -449,6 +470,8 @@ CREATE TABLE task_retries (
   task_received_at INTEGER,                 -- a later receipt shows that a Celery task has run again under its id
   task_name        TEXT,                    -- with task_queue, of a named task whose retry has made a new one
   task_queue       TEXT,
+  is_exact         INTEGER NOT NULL DEFAULT 0, -- the server sends the task's own message, so the task keeps its id
+  end_state        TEXT,                    -- of the run that an exact retry has led to
   PRIMARY KEY (project_no, engine, task_id, command_no)
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX task_retries_by_command ON task_retries (command_no, named_task_id);

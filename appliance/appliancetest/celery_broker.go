@@ -1,6 +1,7 @@
 package appliancetest
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -21,6 +22,8 @@ type CeleryBroker struct {
 	// Refuses makes it deny subscriptions, as Redis does to a user without that permission.
 	Refuses atomic.Bool
 
+	reportStream
+
 	server      *Server
 	mu          sync.Mutex // of all writes to connections
 	subscribers map[net.Conn]bool
@@ -38,7 +41,8 @@ func (s *Server) ListenToCeleryIn(project string) *CeleryBroker {
 	s.t.Helper()
 	listener := testkit.Must(net.Listen("tcp", "127.0.0.1:0"))
 	s.t.Cleanup(func() { listener.Close() })
-	b := &CeleryBroker{server: s, subscribers: map[net.Conn]bool{}}
+	b := &CeleryBroker{server: s, subscribers: map[net.Conn]bool{},
+		reportStream: reportStream{entries: map[int]string{}, added: make(chan struct{}), reply: ":1"}}
 	go func() {
 		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
 			go b.serve(conn)
@@ -57,7 +61,7 @@ func (b *CeleryBroker) serve(conn net.Conn) {
 		if err != nil {
 			return
 		}
-		reply := replies[command[0]]
+		reply := cmp.Or(replies[command[0]], b.answer(command), "-NOPERM")
 		if command[0] == "INFO" {
 			reply = b.infoReply()
 		}

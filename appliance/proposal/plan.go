@@ -56,6 +56,7 @@ type Plan struct {
 	BeforeRestore int              `json:"before_restore,omitzero"` // how many of the tasks may have been retried: see task.RetryUnknown
 	skipped       task.Skipped     // known only while the card is made
 	doubts        task.RetryDoubts // likewise
+	rebuilds      bool             // likewise: not every retry is exact
 	steps         task.StepCounts  // likewise
 
 	Title   string `json:"title"`   // follows "proposes to"
@@ -126,6 +127,7 @@ func line(text string) string {
 func planTasks(tx store.Reader, in Project, action Action, engine string, ids []string) (p Plan, err error) {
 	p = Plan{Action: action}
 	var names []string
+	var isControlled bool
 	counts := map[string]int{}
 	for _, id := range ids {
 		t, err := findTask(tx, in, engine, id)
@@ -150,7 +152,14 @@ func planTasks(tx store.Reader, in Project, action Action, engine string, ids []
 		if action != Cancel && t.Retries.BeforeRestore {
 			p.BeforeRestore++
 		}
+		if method := t.Terms.Method(tx.Now(), task.RetryWish{}); action != Cancel && method.Refusal != "" {
+			return p, fault.New(fault.Conflict, "task %.80q cannot be retried: %s", id, line(t.Terms.Refusal(method.Refusal)))
+		} else if !method.Exact {
+			p.rebuilds = true
+		}
+		isControlled = t.Terms.IsControlled
 		p.doubts.Add(t.Terms, t.Retries, tx.Now())
+		p.steps.AddRetry(t.Terms, tx.Now())
 		if counts[t.Name]++; counts[t.Name] == 1 {
 			names = append(names, t.Name)
 		}
@@ -159,10 +168,6 @@ func planTasks(tx store.Reader, in Project, action Action, engine string, ids []
 		return p, fault.Field("task_ids", "must have at most %d different task names", maxNames)
 	}
 	if action != Cancel {
-		var err error
-		if p.steps, err = task.CountSteps(tx, in.No, p.Engine, p.IDs); err != nil {
-			return p, err
-		}
 		if err := p.checkResends(tx, in); err != nil {
 			return p, err
 		}
@@ -176,7 +181,7 @@ func planTasks(tx store.Reader, in Project, action Action, engine string, ids []
 	case action != Cancel && !e.RetriesInBulk():
 		return p, fault.New(fault.Conflict, "a retry on %s needs the task's arguments, which a user must enter on the task's page", line(p.Engine))
 	}
-	if action == BulkRetry {
+	if action == BulkRetry || action == Retry && !p.rebuilds || action == Cancel && isControlled {
 		return p, nil
 	}
 	// Agents may use different brokers, so only one that has reported the task will do.
@@ -268,11 +273,11 @@ func (p *Plan) describeTasks(in Project, names []string, counts map[string]int) 
 		p.Title += ", possibly for the second time" // a push notification has only the title
 		p.Effect = task.UnknownAfterRestore(p.BeforeRestore) + " Check your application's records before you approve. " + p.Effect
 	}
-	if p.RecordedArguments() {
+	if p.RecordedArguments() && p.rebuilds {
 		p.Effect += " If Celery no longer has them, Signalbox's copy is used, which has dates and decimals as text."
 	}
 	if p.steps.Caveat() != "" {
-		p.Effect += " " + cmp.Or(p.steps.Warning(), "The rest of a chain or chord does not run.")
+		p.Effect += " " + cmp.Or(p.steps.Warning(), "It is rebuilt without its headers, and the rest of a chain or chord does not run.")
 	}
 	for _, warning := range p.doubts.Warnings() {
 		p.Effect += " " + warning

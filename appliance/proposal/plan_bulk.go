@@ -1,6 +1,8 @@
 package proposal
 
 import (
+	"cmp"
+
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
@@ -21,15 +23,27 @@ func (c *candidates) add(id string, state task.RetryState) {
 	c.skipped.Add(state, id)
 }
 
-// skipResent comes last, since comparing all the tasks at once costs no more than one.
-func (c *candidates) skipResent(tx store.Reader, in Project, engine string) error {
+// narrow skips the tasks that were sent again or cannot be retried. It comes last, since comparing all the tasks at once costs no more
+// than one.
+func (c *candidates) narrow(tx store.Reader, in Project, engine string) error {
 	resent, err := findResent(tx, in.No, engine, c.unretried)
+	if err != nil {
+		return err
+	}
 	all := c.unretried
 	c.unretried = nil
 	for _, id := range all {
-		c.add(id, resent[id].State())
+		terms, err := task.RetryTarget{ProjectNo: in.No, Engine: engine, TaskID: id}.Terms(tx)
+		if err != nil {
+			return err
+		}
+		state := resent[id].State()
+		if state == task.NotRetried {
+			state = cmp.Or(terms.Method(tx.Now(), task.RetryWish{}).Refusal, state)
+		}
+		c.add(id, state)
 	}
-	return err
+	return nil
 }
 
 // findResent is task.FindResent by id.
@@ -64,7 +78,7 @@ func planNamedRetries(tx store.Reader, in Project, named []string) (Plan, error)
 		}
 		seen[t.TaskID] = true
 	}
-	if err := found.skipResent(tx, in, engine); err != nil {
+	if err := found.narrow(tx, in, engine); err != nil {
 		return Plan{}, err
 	}
 	ids := found.unretried

@@ -84,7 +84,7 @@ func selectFailed(tx store.Reader, in Project, g failure.Group) (found candidate
 	if err != nil {
 		return found, err
 	}
-	err = found.skipResent(tx, in, g.Engine)
+	err = found.narrow(tx, in, g.Engine)
 	return found, err
 }
 

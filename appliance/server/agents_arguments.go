@@ -21,7 +21,7 @@ func (p *agents) buildArguments(ctx context.Context) error {
 		return fmt.Errorf("key of task arguments: %w", err)
 	}
 	p.arguments = argument.NewSealer(box, p.redactor)
-	p.resealer = &sliced.Rewrite{DB: p.db, Name: "sealed_arguments", Passes: p.arguments.Passes(),
+	p.resealer = &sliced.Rewrite{DB: p.db, Name: "sealed_arguments", Passes: append(p.arguments.Passes(), task.ResealMessages(box)),
 		Settings: fmt.Sprintf("%s %q %q", redact.Revision, p.master.AuditKeys().Fingerprints(), p.cfg.Agent.RedactionExtraKeyPatterns)}
 	// New patterns do not start this again: masking cannot be undone, and a mistyped pattern would destroy the history.
 	p.historyMasker = &sliced.Rewrite{DB: p.db, Name: "masked_history", Passes: task.MaskHistory(p.redactor, p.arguments),

@@ -64,6 +64,7 @@ func (p *agents) workers(own *offsite.Ownership) []worker {
 			}
 			return total, nil
 		}},
+		{"messages of done tasks", time.Minute, p.upkeep.records.DropDoneMessages},
 		{"argument encryption", time.Minute, p.resealArguments},
 		{"command retention", retentionEvery, p.pruning.Guard(func(ctx context.Context) (int, error) {
 			return p.upkeep.commands.PruneCommands(ctx, p.daysAgo(g.EventRetentionDays))

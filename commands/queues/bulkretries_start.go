@@ -90,16 +90,16 @@ func leftOutText(p *shape.BulkPlan) string {
 
 func newBulkRetriesStartCommand(opts *cli.Options) *cobra.Command {
 	var (
-		filter    bulkFilter
-		confirm   cli.Confirmation
-		agentName string
-		key       string
-		most      int
-		exactly   int
-		dryRun    bool
-		wait      bool
-		skip      skipFlags
-		recorded  bool
+		filter            bulkFilter
+		confirm           cli.Confirmation
+		agentName         string
+		key               string
+		most              int
+		exactly           int
+		dryRun            bool
+		wait              bool
+		skip              skipFlags
+		recorded, rebuild bool
 	)
 	cmd := &cobra.Command{
 		Use:   "start",
@@ -137,7 +137,8 @@ when some were not, 7 when it timed out.`,
 			noteEmptyPeriod(opts, chosen.Since, chosen.Until)
 			s := opts.Scope(cmd.Context())
 			expandTaskIDs(cmd.Context(), s, chosen.Engine, chosen.TaskIDs)
-			body := shape.NewBulkRetry{Filter: chosen, Max: most, DryRun: true, SkipOptions: skip.given(cmd), RecordedArguments: recorded}
+			body := shape.NewBulkRetry{Filter: chosen, Max: most, DryRun: true, SkipOptions: skip.given(cmd), RecordedArguments: recorded,
+				Rebuild: rebuild}
 			if body.Filter.Failure, err = resolveFlag(cmd.Context(), s, "failure", filter.failure); err != nil {
 				return err
 			}
@@ -186,7 +187,7 @@ when some were not, 7 when it timed out.`,
 			}
 			if plan.V.Count == 0 && key == "" {
 				if n := plan.V.LeftOut; n > 0 {
-					return cli.NotFound("no task matches except %d that a user cancelled or whose retry is in progress, has succeeded or may have run", n)
+					return cli.NotFound("nothing is retried: no task matches except %d that must be skipped", n)
 				}
 				return cli.NotFound("no task matches")
 			}
@@ -229,6 +230,7 @@ when some were not, 7 when it timed out.`,
 	fs.IntVar(&most, "max", 1000, "maximum number of tasks, 1 to 10000; oldest first")
 	fs.IntVar(&exactly, "count", 0, "start only when exactly this many tasks match")
 	skip.add(cmd)
+	addRebuildFlag(cmd, &rebuild)
 	fs.BoolVar(&recorded, "recorded-arguments", false, "where Celery has not kept a task's arguments, use the recorded ones unless they are masked or truncated")
 	fs.BoolVar(&dryRun, "dry-run", false, "count and show the tasks, without retrying them")
 	fs.BoolVar(&wait, "wait", false, "show the progress and wait until it finishes")

@@ -177,7 +177,7 @@ func issue(ctx context.Context, o *cli.Options, req issueRequest, f issueFlags) 
 			return needsWholeID(given, task)
 		}
 		if req.route == "retry-task" {
-			warnBeforeRetry(ctx, s, o, &shape.RetryTask{}, task)
+			warnBeforeRetry(ctx, s, o, req.body.(*shape.RetryTask), task)
 		}
 	}
 	c, offline, err := postCommand(ctx, s, agentID, req, f)

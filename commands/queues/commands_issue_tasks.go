@@ -56,10 +56,15 @@ type retryFlags struct {
 	delay        time.Duration
 	recorded     bool
 	again        bool
+	rebuild      bool
 }
 
 func addAgainFlag(cmd *cobra.Command, again *bool) {
 	cmd.Flags().BoolVar(again, "again", false, "run the task even if its work is done or under way, or may be")
+}
+
+func addRebuildFlag(cmd *cobra.Command, rebuild *bool) {
+	cmd.Flags().BoolVar(rebuild, "rebuild", false, "if no exact retry is possible, let an agent run a Celery task alone, on another queue or after its expiry")
 }
 
 func (f *retryFlags) add(cmd *cobra.Command) {
@@ -70,13 +75,14 @@ func (f *retryFlags) add(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.recorded, "recorded-arguments", false,
 		"if Celery has not kept the task's arguments, use the recorded ones unless they are masked or truncated")
 	addAgainFlag(cmd, &f.again)
+	addRebuildFlag(cmd, &f.rebuild)
 	cmd.MarkFlagsRequiredTogether("args", "kwargs")
 	cmd.MarkFlagsMutuallyExclusive("args", "recorded-arguments")
 }
 
 func (f *retryFlags) fill(cmd *cobra.Command, body *shape.RetryTask) error {
 	body.OverrideArgs, body.OverrideKwargs = f.args.Raw, f.kwargs.Raw
-	body.RecordedArguments, body.Again = f.recorded, f.again
+	body.RecordedArguments, body.Again, body.Rebuild = f.recorded, f.again, f.rebuild
 	if cmd.Flags().Changed("delay") {
 		if f.delay < 0 || f.delay > 24*time.Hour || f.delay%time.Second != 0 {
 			return cli.Usagef("--delay: must be whole seconds between 0s and 24h, got %s", human.Duration(f.delay))

@@ -38,14 +38,22 @@ func (f *skipFlags) given(cmd *cobra.Command) (o shape.SkipOptions) {
 
 // skippedLines lists what a bulk retry would leave out, and how to include the tasks in doubt.
 func skippedLines(skipped []shape.SkippedTasks) (lines []string) {
-	inDoubt, redelivered := false, false
+	inDoubt, redelivered, differs, hasNoWay := false, false, false, false
 	for _, group := range skipped {
 		lines = append(lines, "skipping "+cli.OneLine(group.Summary))
 		if reason := task.RetryState(group.Reason); reason == task.TaskRedelivered || reason == task.TaskPrefetched {
 			redelivered = true
 		} else if reason.InDoubt() {
 			inDoubt = true
+		} else {
+			differs, hasNoWay = differs || reason.CanBeRebuilt(), hasNoWay || reason == task.TaskNoMessage
 		}
+	}
+	if differs {
+		lines = append(lines, "to let an agent run those as new tasks all the same, add --rebuild")
+	}
+	if hasNoWay {
+		lines = append(lines, task.ExactRetryNeeds+". Any other needs an agent")
 	}
 	if inDoubt {
 		lines = append(lines, "check those in your application's records, and retry the ones that did not run with `signalbox tasks retry TASK --again`",

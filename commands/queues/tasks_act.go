@@ -62,10 +62,10 @@ func newTasksRetryCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "retry TASK...",
 		Short: "Run tasks again",
-		Long: "Run tasks again. To choose them by a filter, see bulk-retries. A Celery retry runs the task alone, without the rest\n" +
-			"of its chain or chord. A known step gets a warning, and on a terminal you are asked. So does a task that has no known end\n" +
-			"or was cancelled. A task whose work is done or under way, or may be, is refused without --again. Of several tasks\n" +
-			"without --args, those are skipped, like cancelled and already retried ones." + taskBatchLong,
+		Long: "Run tasks again. To choose them by a filter, see bulk-retries. A Celery retry is exact if the server has the failed message\n" +
+			"and may control the broker. Otherwise an agent rebuilds it, which needs --rebuild if it is known to differ.\n" +
+			"A task that has no known end or was cancelled gets a warning, and on a terminal you are asked. A task whose work is done\n" +
+			"or under way, or may be, is refused without --again. Of several tasks without --args, those are skipped, like cancelled ones." + taskBatchLong,
 		Example: `  signalbox tasks retry celery:3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --wait
   signalbox tasks retry 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --args '[1]' --kwargs '{}' --deadline 10m --json`,
 		Args: cobra.MinimumNArgs(1),
@@ -110,7 +110,14 @@ func warnBeforeRetry(ctx context.Context, s *cli.Scope, o *cli.Options, retry *s
 	caveat := ""
 	for _, ref := range refs {
 		related := fetchRelated(ctx, s, ref)
-		warnings := task.RetryWarnings(related.PastExpiry, related.ArgumentsAtRisk && retry.OverrideArgs == nil, related.OtherQueue)
+		if related.RetryRefusal != "" && !retry.Rebuild && retry.OverrideArgs == nil {
+			continue // the server says why
+		}
+		isRebuilt := !related.ExactRetry || retry.OverrideArgs != nil
+		var warnings []string
+		if isRebuilt {
+			warnings = task.RetryWarnings(related.PastExpiry, related.ArgumentsAtRisk && retry.OverrideArgs == nil, related.OtherQueue)
+		}
 		if state := task.RetryState(related.RetryState); state.NeverSkipped() || state == task.TaskCancelled && !retry.SkipRetried {
 			warnings = slices.Insert(warnings, 0, state.Warning())
 		}
@@ -120,14 +127,14 @@ func warnBeforeRetry(ctx context.Context, s *cli.Scope, o *cli.Options, retry *s
 		if len(warnings) > 0 {
 			warned.doubtful++
 		}
-		role := task.Role(related.WorkflowRole)
-		if warning := role.Warning(); warning != "" {
+		if !isRebuilt {
+			continue
+		}
+		if warning := task.Role(related.WorkflowRole).Warning(); warning != "" {
 			warned.steps++
 			o.Out.Say("warning: %s %s", cli.OneLine(ref.String()), warning)
 		}
-		if role != task.Standalone {
-			caveat = cmp.Or(caveat, task.RetryCaveat(ref.Engine))
-		}
+		caveat = cmp.Or(caveat, task.RetryCaveat(ref.Engine))
 	}
 	if warned.steps == 0 && caveat != "" {
 		o.Out.Say("note: %s", caveat)
@@ -315,7 +322,12 @@ func showOutcomes(o *cli.Options, out []taskOutcome) error {
 			var result struct {
 				NewTaskID string `json:"new_task_id"`
 			}
-			if json.Unmarshal(c.Result, &result) == nil && result.NewTaskID != "" {
+			_ = json.Unmarshal(c.Result, &result) // a command without a result names no task
+			switch {
+			case result.NewTaskID == "":
+			case c.ByServer:
+				o.Out.Say("%s is queued again, as exactly the message that failed", task)
+			default:
 				o.Out.Say("%s is queued again as %s", task, cli.OneLine(TaskRef{t.Engine, result.NewTaskID}.String()))
 			}
 			if c.Caveat != "" && c.Caveat != saidBeforeRetry {

@@ -34,6 +34,9 @@ func showBroker(b *broker.Broker) shape.Broker {
 	} else if why := b.Writes.Refusal(); why != "" {
 		out.Warning = new(strings.TrimSpace("The broker refuses new tasks: " + why + " " + b.Warning))
 	}
+	if warning := b.Reports.Warning(); warning != "" {
+		out.Warning = new(strings.TrimSpace(warning + " " + optional.Value(out.Warning)))
+	}
 	if b.Events {
 		out.Events = &shape.BrokerEvents{State: task.StreamInterrupted, Since: maybe(optional.Of(b.Stream.Since)),
 			Problem: optional.Of(b.Stream.Problem), Gaps: showGaps(b.Gaps)}

@@ -63,7 +63,7 @@ func (c *Client) mayDecide(who access.Principal, p *proposal.Proposal) error {
 func proposedRequest(p *proposal.Proposal, key string) (path string, body any) {
 	project, id := "/projects/"+p.Project.Slug, p.IDs[0]
 	command := shape.TaskCommand{TaskTarget: shape.TaskTarget{Engine: p.Engine, TaskID: id}, CommandOptions: shape.CommandOptions{
-		AgentID: shape.UUID(p.Through.String()), IdempotencyKey: key, TimeoutSeconds: int(approvedTimeout.Seconds())}}
+		AgentID: shape.UUID(optional.Value(idOrNull(p.Through))), IdempotencyKey: key, TimeoutSeconds: int(approvedTimeout.Seconds())}}
 	skipUnconfirmed := p.BeforeRestore == 0 // otherwise the approver has accepted the card's warning
 	switch p.Action {
 	case proposal.Retry:

@@ -15,7 +15,7 @@ func (c *call) showRetry(r *task.RetryCommand) *shape.TaskRetry {
 	}
 	return &shape.TaskRetry{CommandID: r.ID.String(), TaskID: r.TaskID, Status: r.Status, Error: optional.Of(r.Error), IssuedByName: r.By,
 		IssuedAt: shape.Time(r.IssuedAt), NewTaskID: optional.Of(r.NewTaskID), NewTaskState: optional.Of(r.NewTaskState),
-		RuleName: r.Rule, OfStep: r.OfStep, Unconfirmed: r.Unconfirmed}
+		RuleName: r.Rule, Exact: r.Exact, OfStep: r.OfStep, Unconfirmed: r.Unconfirmed}
 }
 
 func (a *API) briefs(c *call, f task.Filter) lister[task.Brief, shape.TaskBrief] {
@@ -41,11 +41,13 @@ func (a *API) taskRelated(c *call) (out shape.TaskRelated, err error) {
 	if err != nil {
 		return out, err
 	}
+	role := rel.Terms.Role()
 	out = shape.TaskRelated{Exception: optional.Of(rel.Exception), FailureID: idOrNull(rel.Failure), RetryOf: c.showRetry(rel.RetryOf),
 		Retries: []*shape.TaskRetry{}, Attempts: []shape.TaskAttempt{}, Receipts: rel.Attempts.Receipts,
-		AttemptsAmbiguous: rel.Attempts.Ambiguous, IsStep: rel.IsStep, Expired: rel.Expired, RetryState: string(rel.RetryStatus.Risk()),
-		CancelNote: rel.CancelNote, PastExpiry: rel.PastExpiry, ArgumentsAtRisk: rel.ArgumentsAtRisk, OtherQueue: rel.OtherQueue,
-		WorkflowRole: string(rel.Role),
+		AttemptsAmbiguous: rel.Attempts.Ambiguous, IsStep: role == task.Step || role == task.LikelyStep, Expired: rel.Expired, RetryState: string(rel.RetryStatus.Risk()),
+		CancelNote: rel.CancelNote, PastExpiry: rel.PastExpiry, ArgumentsAtRisk: rel.Terms.ArgumentsAtRisk, OtherQueue: rel.Terms.OtherQueue,
+		WorkflowRole: string(role), ExactRetry: rel.Method.Exact, MessageLeftOut: rel.Terms.LeftOut,
+		RetryRefusal: rel.Terms.Refusal(rel.Method.Refusal), NeedsRebuild: rel.Method.Refusal.CanBeRebuilt() && rel.Terms.HasAgent,
 		RetryOutcome: string(rel.Work.Outcome), LastTaskID: rel.Work.LastTaskID, NeedsAgain: rel.RetryStatus.Repeats(rel.Work) != task.NotRetried}
 	for _, a := range rel.Attempts.List {
 		out.Attempts = append(out.Attempts, shape.TaskAttempt{Number: a.Number, State: a.State, WorkerName: optional.Of(a.Worker),

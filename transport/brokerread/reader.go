@@ -1,5 +1,5 @@
-// Package brokerread counts the queues of Redis and RabbitMQ, and listens to Celery's events. It takes no task and sends none,
-// and passes on no text of a broker or a library.
+// Package brokerread speaks to Redis and RabbitMQ: it counts queues, listens to Celery's events, takes reports and sends retries.
+// It passes on no text of a broker or a library.
 package brokerread
 
 import (

@@ -18,34 +18,40 @@ const (
 
 // Subscribe subscribes to Celery's events at the first address that allows it. ctx bounds only that.
 func Subscribe(ctx context.Context, s broker.Settings) (broker.Subscription, error) {
+	return connectFirst(ctx, s, func(r *reader) (broker.Subscription, error) {
+		if r.address.Kind == broker.AMQP {
+			return subscribeRabbit(r.conn, r.address)
+		}
+		return subscribeRedis(r)
+	})
+}
+
+// connectFirst returns what begin makes of the first address at which it succeeds. Its error is a refusal.
+func connectFirst[T any](ctx context.Context, s broker.Settings, begin func(*reader) (T, error)) (none T, _ error) {
 	var first string
 	for i := range s.Addresses {
 		r := &reader{settings: s}
-		sub, err := r.subscribe(ctx, i)
+		made, err := connectTo(ctx, r, i, begin)
 		if err == nil {
-			return sub, nil
+			return made, nil
 		}
 		r.disconnect()
 		first = cmp.Or(first, r.explain(err))
 	}
-	return nil, refusal(first)
+	return none, refusal(first)
 }
 
-func (r *reader) subscribe(ctx context.Context, index int) (sub broker.Subscription, err error) {
+func connectTo[T any](ctx context.Context, r *reader, index int, begin func(*reader) (T, error)) (made T, err error) {
 	ctx, cancel := r.shareOfTime(ctx, index)
 	defer cancel()
 	if err := r.connect(ctx, r.settings.Addresses[index]); err != nil {
-		return nil, cmp.Or(ctx.Err(), err)
+		return made, cmp.Or(ctx.Err(), err)
 	}
 	conn := r.conn
 	keep := context.AfterFunc(ctx, func() { conn.Close() })
-	if r.address.Kind == broker.AMQP {
-		sub, err = subscribeRabbit(conn, r.address)
-	} else {
-		sub, err = subscribeRedis(r)
-	}
+	made, err = begin(r)
 	if !keep() {
-		return nil, ctx.Err()
+		return made, ctx.Err()
 	}
-	return sub, err
+	return made, err
 }

@@ -146,7 +146,7 @@ func (v *visit) bulkRetryFields(plan shape.BulkPlan, counted time.Time) ([]field
 	fields := []field{{Name: "count", Kind: "hidden", Value: strconv.Itoa(plan.Count)},
 		{Name: "counted_at", Kind: "hidden", Value: counted.Format(time.RFC3339Nano)}}
 	first := plan.Tasks[0]
-	if first.Engine == "celery" {
+	if first.Engine == "celery" && plan.Caveat != "" { // some are rebuilt
 		fields = append(fields, recordedArgumentsField())
 	}
 	agents, err := v.agentsFor(first.Engine, first.TaskID, "retry_task")

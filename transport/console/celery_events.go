@@ -8,13 +8,23 @@ import (
 )
 
 // needsAgent stands where the buttons would be, in a project that has only Celery's events.
-const needsAgent = "Retrying, cancelling and schedules need an agent in your workers. Signalbox only listens to Celery’s events."
+const needsAgent = "Signalbox only listens to Celery’s events. To retry and cancel, let it control the broker, or add an agent to your workers."
+
+const schedulesNeedAgent = "Running schedules needs an agent in your workers."
 
 // agentOffer is the data of the partial "needs-agent".
 type agentOffer struct{ Text, URL string }
 
+// withoutControl is withoutAgent for what the server can also do by itself.
+func (v *visit) withoutControl() (*agentOffer, error) {
+	if b, err := v.celeryBroker(); b == nil || b.Control {
+		return nil, err
+	}
+	return v.withoutAgent(needsAgent)
+}
+
 // withoutAgent returns nil if the project has an agent, or the visitor may not know.
-func (v *visit) withoutAgent() (*agentOffer, error) {
+func (v *visit) withoutAgent(text string) (*agentOffer, error) {
 	var agents *[]shape.Agent
 	if err := v.getIfAllowed(v.api("agents"), &agents); err != nil || agents == nil || len(*agents) > 0 {
 		return nil, err
@@ -23,7 +33,7 @@ func (v *visit) withoutAgent() (*agentOffer, error) {
 	if b == nil || b.Events == nil {
 		return nil, err
 	}
-	return &agentOffer{needsAgent, v.firstAgent().URL}, nil
+	return &agentOffer{text, v.firstAgent().URL}, nil
 }
 
 // celeryBroker returns nil if there is none, or the visitor may not know.

@@ -98,7 +98,7 @@ func (view *failureView) describe(v *visit) error {
 	for _, n := range hours.Groups[view.ID] {
 		view.LastDay += n
 	}
-	if view.NeedsAgent, err = v.withoutAgent(); err != nil {
+	if view.NeedsAgent, err = v.withoutControl(); err != nil {
 		return err
 	}
 	return view.noteDeployment(v)

@@ -142,7 +142,7 @@ func schedulesPage(v *visit) (*page, error) {
 	p := &page{View: "schedules", Title: "Schedules", Lead: schedulesLead(l), Tabs: v.scheduleTabs(), Live: true,
 		CLI: v.cliWith("schedules list", "state", map[string]string{"true": "enabled", "false": "disabled"}[v.value("enabled")],
 			"engine", v.value("engine"), "scheduler", v.value("scheduler"), "source", v.value("source"))}
-	noAgent, err := v.withoutAgent()
+	noAgent, err := v.withoutAgent(schedulesNeedAgent)
 	if err != nil {
 		return nil, err
 	}

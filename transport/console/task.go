@@ -60,7 +60,7 @@ func taskPage(v *visit) (*page, error) {
 	}
 	p := &page{View: "task", Data: view, Title: t.Name, State: shownState(t.State, t.LostAt, t.Orphaned, t.Expired), Lead: view.lead(), Live: true,
 		Crumbs: []link{{Label: "Tasks", URL: v.projectURL("tasks")}}, CLI: v.cli("tasks", "show", t.Engine+":"+t.TaskID)}
-	if view.NeedsAgent, err = v.withoutAgent(); view.NeedsAgent != nil || err != nil {
+	if view.NeedsAgent, err = v.withoutControl(); view.NeedsAgent != nil || err != nil {
 		return p, err
 	}
 	can := engine.Of(t.Engine)
@@ -209,7 +209,7 @@ func (view *taskView) RetriedBy() string { return retrier(view.Related.RetryOf) 
 
 // RetryCaveat says what a retry of this task, or the one that made it, has left undone; "" is nothing.
 func (view *taskView) RetryCaveat() string {
-	retried := slices.ContainsFunc(view.Retries, func(r taskRetryView) bool { return r.NewTaskID != nil })
+	retried := slices.ContainsFunc(view.Retries, func(r taskRetryView) bool { return r.NewTaskID != nil && !r.Exact })
 	role := task.Role(view.Related.WorkflowRole)
 	switch of := view.Related.RetryOf; {
 	case task.RetryState(view.Related.RetryState).LostByRestore():
@@ -217,19 +217,16 @@ func (view *taskView) RetryCaveat() string {
 	case of != nil && role == task.Step:
 		return "This is the retry of a step of a workflow, and " + task.StepRunsAlone + "."
 	case retried, of != nil:
-		return retryCaveat(role)
+		return retryCaveat(view.Engine, role)
 	}
 	return ""
 }
 
-func retryCaveat(role task.Role) string {
-	switch role {
-	case task.Standalone:
-		return ""
-	case task.RoleUnknown:
-		return sentence(task.RunsAlone)
+func retryCaveat(engine string, role task.Role) string {
+	if warning := role.Warning(); warning != "" {
+		return "This task " + warning + "."
 	}
-	return "This task " + role.Warning() + "."
+	return sentence(task.RetryCaveat(engine))
 }
 
 func retryError(text *string) string {

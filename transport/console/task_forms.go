@@ -146,30 +146,40 @@ func retryTaskForm(v *visit) (*form, error) {
 		return nil, err
 	}
 	f, t := o.form, o.task
-	if len(o.agents) == 0 {
-		return f, nil
-	}
 	var related shape.TaskRelated
 	if err := v.get(v.api("tasks", t.Engine, t.TaskID, "related"), &related); err != nil {
 		return nil, err
+	}
+	isExact := related.ExactRetry && v.URL.Query().Get("edit") == ""
+	if !isExact && len(o.agents) == 0 {
+		if related.RetryRefusal != "" {
+			f.Text = []string{"This task cannot be retried: " + related.RetryRefusal + "."}
+		}
+		return f, nil
 	}
 	last := &shape.TaskRetry{}
 	if len(related.Retries) > 0 {
 		last = related.Retries[0]
 	}
-	arguments := retryArgumentsOf(t, command.LacksArguments(plain(last.Error)))
-	f.Verb, f.Text, f.Fields = "Retry task", []string{retryEffect(t, last, task.RetryState(related.RetryState)), arguments.advice}, arguments.fields()
+	f.Verb, f.Text = "Retry task", []string{retryEffect(t, last, task.RetryState(related.RetryState))}
+	request := func() (*shape.RetryTask, error) {
+		return &shape.RetryTask{TaskCommand: shape.TaskCommand{CommandOptions: shape.CommandOptions{IdempotencyKey: v.requestID()},
+			TaskTarget: shape.TaskTarget{Engine: t.Engine, TaskID: t.TaskID}}}, nil
+	}
+	if isExact {
+		f.Text = append(f.Text, exactRetry)
+		if len(o.agents) > 0 {
+			f.Alternative = &link{Label: "Edit the arguments…", URL: query(v.here(), "edit", "true")}
+		}
+	} else {
+		request = o.offerRebuilt(&related, last)
+	}
 	if related.NeedsAgain {
 		f.CLI += " --again"
 		f.Fields = append(f.Fields, field{Name: "again", Kind: "checkbox", Label: "Run it again, even if that does its work twice"})
 	}
-	f.Warnings = task.RetryWarnings(related.PastExpiry, related.ArgumentsAtRisk, related.OtherQueue)
-	if caveat := retryCaveat(task.Role(related.WorkflowRole)); caveat != "" {
-		f.Text = slices.Insert(f.Text, 1, caveat)
-	}
-	o.offerAgents()
 	f.Do = func() (*page, error) {
-		body, err := arguments.body(v, o.command())
+		body, err := request()
 		if err != nil {
 			return nil, err
 		}
@@ -178,9 +188,41 @@ func retryTaskForm(v *visit) (*form, error) {
 		if fault.Details(err)["error"] == command.NeedsAgain {
 			return nil, fault.Field("again", "nothing was retried, because the work may be done already: tick this to run it anyway")
 		}
+		if fault.Details(err)["error"] == command.RetryRefused && slices.ContainsFunc(f.Fields, func(x field) bool { return x.Name == "rebuild" }) {
+			return nil, fault.Field("rebuild", "nothing was retried, because the retry would differ from the task: tick this to run it anyway")
+		}
 		return goTo(f.Cancel), err // the task's page follows the retry, also into a second command
 	}
 	return f, nil
+}
+
+const exactRetry = "This is an exact retry: Signalbox sends the message that failed, with its queue, headers and the rest of its chain."
+
+// offerRebuilt completes the dialog for a retry through an agent, and returns what reads its request from the form.
+func (o *taskOrder) offerRebuilt(related *shape.TaskRelated, last *shape.TaskRetry) func() (*shape.RetryTask, error) {
+	f, role := o.form, task.Role(related.WorkflowRole)
+	arguments := retryArgumentsOf(o.task, command.LacksArguments(plain(last.Error)))
+	if caveat := retryCaveat(o.task.Engine, role); caveat != "" {
+		f.Text = append(f.Text, caveat)
+	}
+	if related.ExactRetry {
+		f.Text = append(f.Text, "If you leave the arguments as they are, the retry is exact.")
+	}
+	f.Text, f.Fields = append(f.Text, arguments.advice), arguments.fields()
+	f.Warnings = task.RetryWarnings(related.PastExpiry, related.ArgumentsAtRisk, related.OtherQueue)
+	if related.NeedsRebuild || related.ExactRetry && (role == task.Step || related.OtherQueue != "") {
+		f.CLI += " --rebuild"
+		f.Fields = append(f.Fields, field{Name: "rebuild", Kind: "checkbox", Label: "Run it as a new task, although it differs from this one",
+			Help: sentence(related.RetryRefusal)})
+	}
+	o.offerAgents()
+	return func() (*shape.RetryTask, error) {
+		body, err := arguments.body(o.v, o.command())
+		if err == nil {
+			body.Rebuild = o.v.value("rebuild") != ""
+		}
+		return body, err
+	}
 }
 
 func retryEffect(t shape.Task, last *shape.TaskRetry, state task.RetryState) string {
@@ -189,7 +231,7 @@ func retryEffect(t shape.Task, last *shape.TaskRetry, state task.RetryState) str
 		return task.RestoreWarning
 	case state == task.TaskRanAgain, state == task.TaskResent, state == task.TaskMaybeResent, state == task.TaskReturned:
 		return state.Warning()
-	case status == command.Completed:
+	case status == command.Completed && !(last.Exact && plain(last.NewTaskState) == task.Failure):
 		return "This task was already retried by " + retrier(last) + ". Retrying runs it once more."
 	case status == command.Pending || status == command.Dispatched:
 		return "A retry by " + retrier(last) + " is already on its way. With another one the task runs twice."

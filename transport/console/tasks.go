@@ -84,7 +84,7 @@ func tasksPage(v *visit) (*page, error) {
 	if view.Events, err = v.eventNotes(); err != nil {
 		return nil, err
 	}
-	noAgent, err := v.withoutAgent()
+	noAgent, err := v.withoutControl()
 	if err != nil {
 		return nil, err
 	}

@@ -58,6 +58,7 @@ type Broker struct {
 	Control bool              // it may write to the broker; only with Events
 	Stream  task.StreamStatus // read only with Events, and only by Listened, Set and Status
 	Gaps    task.Gaps         // likewise, by Set and Status
+	Reports ReportStatus      // likewise, with Control
 
 	projectID uuid.UUID
 	active    bool // the project is not archived
@@ -137,6 +138,9 @@ type Options struct {
 	Subscribe func(context.Context, Settings) (Subscription, error)
 	Router    *task.Router
 	Commands  *command.Commands
+	// OpenReports's context bounds only the connecting.
+	OpenReports   func(context.Context, Settings) (ReportQueue, error)
+	OpenPublisher func(Settings) Publisher
 	// Grace is how long an outage must last before it raises an alert.
 	Grace time.Duration
 	// OnDepths and OnOutage run in the transaction that stores their cause. OnOutage is called once for each outage.
@@ -183,6 +187,9 @@ func (b *Broker) readStream(tx store.Reader) (err error) {
 	}
 	if b.Stream, err = task.SelectStream(tx, b.ProjectNo); err == nil {
 		b.Gaps, err = task.SelectGaps(tx, b.ProjectNo, time.Time{}, time.Time{})
+	}
+	if err == nil && b.Control {
+		b.Reports, err = selectReportStatus(tx, b.ProjectNo)
 	}
 	return err
 }

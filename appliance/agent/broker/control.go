@@ -20,13 +20,17 @@ const maxCommands = 16
 // control is the server's work on one Celery broker that it may write to.
 type control struct {
 	*Service
-	broker   *Broker
-	settings Settings
-	peer     agent.Peer
+	broker        *Broker
+	settings      Settings
+	peer          agent.Peer
+	publisher     Publisher
+	reportProblem string // as stored
 }
 
 // actions are the commands that the server carries out itself. Several run at the same time, each for at most readTimeout.
-var actions = map[string]func(*control, context.Context, command.Command) command.Outcome{}
+var actions = map[string]func(*control, context.Context, command.Command) command.Outcome{
+	"retry_task": (*control).retry,
+}
 
 // Actions names them, for command.Options.
 func Actions() []string { return slices.Sorted(maps.Keys(actions)) }
@@ -88,17 +92,24 @@ func (s *Service) startControl(ctx context.Context, b *Broker) (stop func(), err
 	c := &control{Service: s, broker: b, settings: settings}
 	if err := s.o.Store.View(ctx, func(tx store.Reader) error {
 		server, err := command.SelectServer(tx, b.ProjectNo)
-		c.peer = command.ServerPeer(server)
+		if err != nil {
+			return err
+		}
+		reports, err := selectReportStatus(tx, b.ProjectNo)
+		c.peer, c.reportProblem = command.ServerPeer(server), reports.Problem
 		return err
 	}); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(ctx)
+	c.publisher = s.o.OpenPublisher(settings)
 	var work sync.WaitGroup
+	work.Go(func() { c.takeReports(ctx) })
 	work.Go(func() { c.serveCommands(ctx) })
 	return func() {
 		cancel()
 		work.Wait()
+		c.publisher.Close()
 	}, nil
 }
 

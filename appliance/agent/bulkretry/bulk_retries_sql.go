@@ -89,9 +89,8 @@ func WitnessOf(tx store.Reader, projectNo int64, engine, taskID string) (id uuid
 func bulkTasks(tx store.Reader, text string, args ...any) ([]Task, error) {
 	return store.All(tx, func(row *store.Row) (t Task, err error) {
 		var finished time.Time
-		columns := t.Retries.Columns(&t.ID, &t.Engine, &t.TaskID, &t.Name, &t.Queue, &t.State, &t.CreatedAt, &t.activeAt, &finished,
-			&t.Terms.ExpiresAt, &t.Terms.ArgumentsAtRisk, &t.Terms.OtherQueue)
-		if err := row.Scan(columns...); err != nil {
+		columns := t.Terms.Columns(&t.ID, &t.Engine, &t.TaskID, &t.Name, &t.Queue, &t.State, &t.CreatedAt, &t.activeAt, &finished)
+		if err := row.Scan(t.Retries.Columns(columns...)...); err != nil {
 			return t, err
 		}
 		t.FinishedAt = store.TimeOrNil(finished)

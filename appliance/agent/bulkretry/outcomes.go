@@ -19,14 +19,6 @@ func (b *BulkRetry) readOutcomes(tx store.Reader) error {
 	return err
 }
 
-// Caveat is what the retries may leave undone. It is the engine's own while the tasks have not been counted.
-func (b *BulkRetry) Caveat() string {
-	if b.Outcomes == nil {
-		return task.RetryCaveat(b.Engine)
-	}
-	return b.StepCounts.Caveat()
-}
-
 // work returns the outcomes of all tasks, by position.
 func (b *BulkRetry) work(tx store.Reader) ([]task.Work, error) {
 	ids, err := bulkRetryTaskIDs(tx, b.No)

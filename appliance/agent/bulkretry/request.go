@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/task/words"
 	"signalbox/appliance/kit/fault"
@@ -71,12 +72,13 @@ type Request struct {
 	SkipRetried, SkipUnconfirmed *bool
 	// RecordedArguments gives a task a second child with its recorded arguments when its agent lacks the original ones.
 	RecordedArguments bool
+	Rebuild           bool // see task.RetryWish
 
 	until time.Time // Filter.Until, or the moment that stands for it
 }
 
 // ParseRequest reads the body of POST /bulk-retry-requests: {filter, max?, agent_id?, idempotency_key?, dry_run?,
-// confirm_count?, skip_retried?, skip_unconfirmed?, recorded_arguments?}. Keys of the filter that are not accepted are dropped and noted.
+// confirm_count?, skip_retried?, skip_unconfirmed?, recorded_arguments?, rebuild?}. Keys of the filter that are not accepted are dropped and noted.
 // Invalid names the field and the rule.
 func ParseRequest(body []byte) (r Request, err error) {
 	doc, err := rawjson.Parse(body)
@@ -134,6 +136,8 @@ func (r *Request) member(name string, v rawjson.Value) error {
 		return optionalBoolMember(name, v, &r.SkipRetried)
 	case "skip_unconfirmed":
 		return optionalBoolMember(name, v, &r.SkipUnconfirmed)
+	case command.FieldRebuild:
+		return boolMember(name, v, &r.Rebuild)
 	case "recorded_arguments":
 		return boolMember(name, v, &r.RecordedArguments)
 	default:
@@ -352,6 +356,9 @@ func (r *Request) digest(skip task.Skip) []byte {
 	if r.RecordedArguments {
 		text = append(text, " recorded_arguments"...)
 	}
+	if r.Rebuild {
+		text = append(text, " rebuild"...)
+	}
 	sum := sha256.Sum256(text)
 	return sum[:]
 }
@@ -360,8 +367,11 @@ func (r *Request) digest(skip task.Skip) []byte {
 func plain(s string) bool { return utf8.ValidString(s) && !slices.Contains([]byte(s), 0) }
 
 // retryPayload is the payload of a child; the rest is known of the stored task.
-func retryPayload(engine, taskID string) []byte {
+func retryPayload(engine, taskID string, rebuild bool) []byte {
 	b := rawjson.AppendString([]byte(`{"engine":`), engine)
 	b = rawjson.AppendString(append(b, `,"task_id":`...), taskID)
+	if rebuild {
+		b = append(b, `,"rebuild":true`...)
+	}
 	return append(b, '}')
 }

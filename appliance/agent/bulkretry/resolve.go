@@ -2,6 +2,7 @@ package bulkretry
 
 import (
 	"context"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -18,13 +19,17 @@ type resolved struct {
 	beyond  int // further ones that match, up to MaxTasks
 	skipped task.Skipped
 	taken   task.RetryCounts
+	now     time.Time
 }
 
-// add takes a task unless it is retried already; it is false when no more are taken or counted.
+// add takes a task unless it is retried already or cannot be; it is false when no more are taken or counted.
 func (f *resolved) add(t Task, r *Request) bool {
 	reason := t.Retries.SkipReason(r.skip())
 	if t.Retries.Reserved() || t.superseded {
 		reason = t.Retries.State()
+	}
+	if refusal := t.Terms.Method(f.now, task.RetryWish{Rebuild: r.Rebuild}).Refusal; reason == task.NotRetried && refusal != "" {
+		reason = refusal
 	}
 	switch {
 	case reason != task.NotRetried && f.beyond > 0: // the request for the rest reports it
@@ -56,7 +61,7 @@ func (s *Service) resolve(ctx context.Context, r Request) (resolved, error) {
 
 func (s *Service) selected(ctx context.Context, r Request) (found resolved, err error) {
 	r.Filter.Until = r.until
-	found.taken = task.RetryCounts{}
+	found.taken, found.now = task.RetryCounts{}, s.opts.Clock.Now()
 	if r.Filter.namesTasks() {
 		named := s.resolveIDs
 		if r.Filter.FailedAgainIn != uuid.Nil {

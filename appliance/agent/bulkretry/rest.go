@@ -44,6 +44,9 @@ func (b *BulkRetry) RestCommand(project string) string {
 	if skip := asked.SkipUnconfirmed; skip != nil && !*skip {
 		words = append(words, "--skip-unconfirmed=false")
 	}
+	if b.Parent.AsksToRebuild() {
+		words = append(words, "--rebuild")
+	}
 	if b.RecordedArguments {
 		words = append(words, "--recorded-arguments")
 	}

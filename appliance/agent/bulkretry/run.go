@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
+	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/loop"
@@ -248,14 +249,17 @@ func withParent(tx store.Reader, no int64) (BulkRetry, error) {
 	return b, err
 }
 
-// targets are the agents that the next children may go to: the one named, or the best of those that can
-// (agents E.5, F.8). reason says why there is none.
+// targets are those that the next children may go to. reason says why there is none. An exact retry needs no agent, and goes to
+// the server whoever is named.
 func (s *Service) targets(ctx context.Context, b *BulkRetry) (targets []command.Standing, reason string, err error) {
 	active := false
+	var server command.Agent
 	err = s.st.View(ctx, func(tx store.Reader) error {
 		project, err := command.SelectProject(tx, b.ProjectNo, "")
-		active = project.Active
-		return err
+		if active = project.Active; err == nil && b.Engine == engine.Celery {
+			server, err = command.SelectServer(tx, b.ProjectNo)
+		}
+		return store.NoRowIsZero(err)
 	})
 	if err != nil {
 		return nil, "", err
@@ -263,6 +267,14 @@ func (s *Service) targets(ctx context.Context, b *BulkRetry) (targets []command.
 	if !active {
 		return nil, "the project is archived", nil
 	}
+	if targets, reason, err = s.ableAgents(ctx, b); len(targets) == 0 && server.IsServer {
+		return []command.Standing{{No: server.No, ID: server.ID}}, "", err
+	}
+	return targets, reason, err
+}
+
+// ableAgents are the one named, or the best of those that can (agents E.5, F.8).
+func (s *Service) ableAgents(ctx context.Context, b *BulkRetry) (targets []command.Standing, reason string, err error) {
 	list, err := s.commands.Able(ctx, b.ProjectNo, "retry_task", b.Engine)
 	if err != nil {
 		return nil, "", err
@@ -358,7 +370,7 @@ func childRequest(b *BulkRetry, row *TaskRow, target command.Standing) command.I
 		key += ":after:" + strconv.FormatInt(row.CommandNo, 10)
 	}
 	return command.IssueRequest{ProjectNo: b.ProjectNo, AgentID: target.ID, Action: "retry_task", IdempotencyKey: &key,
-		Payload: retryPayload(b.Engine, row.TaskID), ParentNo: b.CommandNo}
+		Payload: retryPayload(b.Engine, row.TaskID, b.Parent.AsksToRebuild()), ParentNo: b.CommandNo}
 }
 
 // asRecorded gives a child the recorded arguments of its task. With these any agent would queue it, also one on the broker of

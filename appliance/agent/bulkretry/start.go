@@ -97,7 +97,8 @@ func (s *Service) Start(ctx context.Context, p access.Principal, r Request) (Sta
 		RejectedKeys: r.RejectedKeys, Skipped: found.skipped, Taken: found.taken, Until: r.until}
 	for _, t := range tasks {
 		plan.OpenEnds.Add(t.Retries)
-		plan.Doubts.Add(t.Terms, t.Retries, s.opts.Clock.Now())
+		plan.Doubts.Add(t.Terms, t.Retries, found.now)
+		plan.Workflows.AddRetry(t.Terms, found.now)
 	}
 	if len(tasks) > 0 {
 		plan.Engine = tasks[0].Engine
@@ -106,9 +107,6 @@ func (s *Service) Start(ctx context.Context, p access.Principal, r Request) (Sta
 			return err
 		})
 		if err != nil {
-			return Started{}, err
-		}
-		if plan.Workflows, err = s.countSteps(ctx, r, tasks); err != nil {
 			return Started{}, err
 		}
 		b := BulkRetry{ProjectNo: r.ProjectNo, Engine: plan.Engine}
@@ -147,14 +145,6 @@ func idsOf(tasks []Task) []string {
 		ids[i] = tasks[i].TaskID
 	}
 	return ids
-}
-
-func (s *Service) countSteps(ctx context.Context, r Request, tasks []Task) (c task.StepCounts, err error) {
-	err = s.st.View(ctx, func(tx store.Reader) (err error) {
-		c, err = task.CountSteps(tx, r.ProjectNo, tasks[0].Engine, idsOf(tasks))
-		return err
-	})
-	return c, err
 }
 
 func (s *Service) argumentOutlook(ctx context.Context, r Request, tasks []Task) (o command.ArgumentOutlook, err error) {
@@ -332,6 +322,9 @@ func (s *Service) open(tx *store.Tx, p access.Principal, r Request, b *BulkRetry
 	payload = strconv.AppendInt(append(payload, `,"max":`...), int64(r.Max), 10)
 	if skip := r.skip(); skip != task.SkipAll { // for the check before each child is sent
 		payload = fmt.Appendf(payload, `,"skip_retried":%t,"skip_unconfirmed":%t`, skip.Retried, skip.Unconfirmed)
+	}
+	if r.Rebuild {
+		payload = append(payload, `,"rebuild":true`...)
 	}
 	if chosen.beyond > 0 {
 		payload = fmt.Appendf(payload, `,"beyond_max":%d`, chosen.beyond)

@@ -56,7 +56,7 @@ func (c *Commands) AbleIn(tx store.Reader, projectNo int64, action, engine strin
 	if err != nil {
 		return nil, err
 	}
-	if serves && engine == published.Celery && !spec.RetryFamily { // whether it can retry depends on the task
+	if serves && engine == published.Celery {
 		out = append(out, Standing{No: server.No, ID: server.ID, Name: server.Name, Able: true, rank: -1})
 	}
 	for i := range agents {

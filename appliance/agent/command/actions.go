@@ -91,6 +91,7 @@ var actionTable = []ActionSpec{
 			{Name: "override_kwargs", Kind: KindObject, Default: "null", Doc: "keyword arguments instead of the original ones, at most 64 KiB; needs override_args"},
 			{Name: fieldRecorded, Kind: KindBool, Doc: "if Celery has not kept the original arguments, issue a second command with the recorded ones"},
 			fieldAgain,
+			{Name: FieldRebuild, Kind: KindBool, Doc: "if no exact retry is possible, let the agent rebuild the Celery task even if it is known to differ"},
 			{Name: fieldSkipRetried, Kind: KindBool, Doc: "skip the task if a user cancelled it, or its retry is in progress or was confirmed"},
 			{Name: fieldSkipUnconfirmed, Kind: KindBool, Doc: "skip the task if it may have been retried"},
 			{Name: "original_had_args", Kind: KindBool, Default: "null", Doc: "whether the original had arguments; taken from the stored task when absent"},

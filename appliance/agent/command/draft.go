@@ -43,6 +43,9 @@ type draft struct {
 	targetID   *string
 	engine     string // inferred from the target, where the payload names none
 
+	exact   bool // see chooseMethod
+	refusal error
+
 	// derived are payload fields that we filled in from what we know now: a repeat of the request may meet other values.
 	derived      []string
 	rejectedKeys []string // bulk-retry filter keys that were dropped

@@ -114,7 +114,7 @@ func (c Command) enqueueCaveat(result rawjson.Value) string {
 		return "Huey's consumer drops a task that the agent has delayed"
 	case engine == "huey" && !payload.Get("queue").IsAbsent():
 		return "Huey has one queue, so the agent ignored the one that was named"
-	case c.Action != "submit_task":
+	case c.Action != "submit_task" && !c.ByServer:
 		return task.RetryCaveat(engine)
 	}
 	return ""

@@ -197,7 +197,7 @@ func (c *Commands) issue(tx *store.Tx, p access.Principal, d *draft, target Agen
 			}
 		}
 	}
-	if err := d.refuseSecondRetry(tx, target.ProjectNo); err != nil {
+	if err := cmp.Or(d.refuseSecondRetry(tx, target.ProjectNo), d.refusal); err != nil {
 		return Issued{}, err
 	}
 	sealed := d.req.Sealed
@@ -239,6 +239,9 @@ func (c *Commands) issue(tx *store.Tx, p access.Principal, d *draft, target Agen
 		if err := c.skipRetried(tx, &cmd, atIssue); err != nil {
 			return Issued{}, err
 		}
+	}
+	if err := refuseRebuiltInBulk(tx, cmd); err != nil {
+		return Issued{}, err
 	}
 	if cmd.Status == Pending && cmd.OfLostTask && !d.req.Checked {
 		taskID, _ := d.doc.Root().Get("task_id").Str()

@@ -14,8 +14,19 @@ import (
 	"signalbox/store"
 )
 
-// receiver finds who is to carry out a request: the agent that it names, else the server, else the one agent that fits.
+// receiver finds who is to carry out a request: the agent that it names, else the server, else the one agent that fits. An exact retry
+// is the server's in any case.
 func (c *Commands) receiver(tx store.Reader, projectNo int64, d *draft) (Agent, error) {
+	if d.spec.Name == "retry_task" && payloadEngine(d.doc.Root()) == engine.Celery {
+		switch terms, err := d.chooseMethod(tx, projectNo); {
+		case err != nil:
+			return Agent{}, err
+		case d.exact, terms.IsControlled && !terms.HasAgent: // the refusal must wait for the idempotency key
+			return SelectServer(tx, projectNo)
+		case !terms.HasAgent && d.req.AgentID == uuid.Nil:
+			return Agent{}, d.refusal
+		}
+	}
 	if d.req.AgentID != uuid.Nil {
 		named, err := SelectAgent(tx, projectNo, d.req.AgentID)
 		if err == nil && !named.IsServer && named.RevokedAt != nil {

@@ -40,6 +40,13 @@ func OutlookOfArguments(tx store.Reader, projectNo int64, engineName string, tas
 		return o, err
 	}
 	for _, id := range taskIDs {
+		terms, err := task.RetryTarget{ProjectNo: projectNo, Engine: engineName, TaskID: id}.Terms(tx)
+		if err != nil {
+			return o, err
+		}
+		if terms.IsExact(tx.Now()) {
+			continue
+		}
 		t, err := selectLookedUp(tx, projectNo, id)
 		if err != nil {
 			return o, err

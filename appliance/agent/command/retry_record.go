@@ -26,7 +26,7 @@ func beginRetries(tx *store.Tx, cmd Command, payload rawjson.Value) error {
 	engine := payloadEngine(payload)
 	for _, id := range ids {
 		target := task.RetryTarget{ProjectNo: cmd.ProjectNo, Engine: engine, TaskID: id}
-		if err := target.Begin(tx, cmd.No); err != nil {
+		if err := target.Begin(tx, cmd.No, cmd.ByServer); err != nil {
 			return err
 		}
 	}

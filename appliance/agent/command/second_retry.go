@@ -209,7 +209,10 @@ func doubtsOfRetry(tx store.Reader, cmd Command, payload rawjson.Value) ([]strin
 		return nil, err
 	}
 	usesStoredArguments := payload.Get("override_args").IsAbsent()
-	warnings := task.RetryWarnings(terms.HasExpired(tx.Now()), terms.ArgumentsAtRisk && usesStoredArguments, terms.OtherQueue)
+	var warnings []string
+	if !cmd.ByServer {
+		warnings = task.RetryWarnings(terms.HasExpired(tx.Now()), terms.ArgumentsAtRisk && usesStoredArguments, terms.OtherQueue)
+	}
 	unseen, err := task.UnseenWarning(tx, target.ProjectNo, target.Engine)
 	if unseen != "" {
 		warnings = append(warnings, unseen)

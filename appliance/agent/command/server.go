@@ -17,7 +17,7 @@ import (
 
 // serverFor returns the project's hidden agent if the server can carry out the action for Celery.
 func (c *Commands) serverFor(tx store.Reader, projectNo int64, action string) (server Agent, serves bool, err error) {
-	if !slices.Contains(c.opts.ServerActions, action) {
+	if !slices.Contains(c.opts.ServerActions, action) || action == "retry_task" { // that depends on the task
 		return server, false, nil
 	}
 	server, err = SelectServer(tx, projectNo)

@@ -162,7 +162,7 @@ var fields = []Field{
 		Help: "use the arguments in the task's events if the engine has not kept the original ones",
 		in:   func(d *Definition) any { return &d.RecordedArguments }},
 	{Name: "skip_steps", Kind: Flag, actions: []string{Retry},
-		Help: "skip known steps of a Celery chain or chord, which a retry would run alone",
+		Help: "skip known and likely steps of a Celery chain or chord",
 		in:   func(d *Definition) any { return &d.SkipSteps }},
 	{Name: "unknown_outcome", Kind: Flag, triggers: []string{TaskLost}, actions: []string{Retry},
 		Help: "also retry lost tasks whose outcome is unknown, which may run them twice",

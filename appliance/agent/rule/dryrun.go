@@ -141,8 +141,6 @@ func replayFailures(tx store.Reader, r *Rule, out *DryRun) (causes []Example, er
 	}
 	slices.SortStableFunc(failures, func(a, b failed) int { return a.at.Compare(b.at) })
 	hours, watches := r.hours(), map[[2]string]watch{}
-	steps := 0
-	var others []string // Celery tasks that are no known steps
 	for i := range failures {
 		f := &failures[i]
 		if !r.fits(f) || !hours.Open(f.at) {
@@ -152,29 +150,11 @@ func replayFailures(tx store.Reader, r *Rule, out *DryRun) (causes []Example, er
 		w := watches[key]
 		if r.Action == Retry || w.failure(&r.Definition, f.at) {
 			causes = append(causes, Example{f.at, r.whyFailed(f), f.engine, f.taskID})
-			if f.isStep {
-				steps++
-			} else if f.engine == "celery" {
-				others = append(others, f.taskID)
-			}
 		}
 		watches[key] = w
 	}
 	if r.Action == Retry && len(causes) > 0 {
 		out.Notes = append(out.Notes, "Each failure counts once. The history does not show whether a retry would have succeeded.")
-		ofOthers, err := task.CountSteps(tx, r.project.No, "celery", others)
-		if err != nil {
-			return nil, err
-		}
-		if steps > 0 {
-			out.Notes = append(out.Notes, "Of these failures, "+human.Plural(steps, "is or may be a step", "are or may be steps")+" of a workflow: "+
-				task.StepRunsAlone+". Set skip_steps to leave them out.")
-		}
-		if warning := ofOthers.Warning(); warning != "" {
-			out.Notes = append(out.Notes, warning)
-		} else if caveat := ofOthers.Caveat(); caveat != "" && steps == 0 {
-			out.Notes = append(out.Notes, "Note that "+caveat+".")
-		}
 		notes, err := notesOnRetryTerms(tx, r, causes)
 		if err != nil {
 			return nil, err

@@ -23,9 +23,6 @@ const unknownResend = "If your application sends a failed task again and its arg
 
 const noChannel = "The rule has no channel, so it notifies nobody when it gives up on a task or leaves later steps of a chain undone."
 
-const skipsMoves = "Once tasks or retries of the same name have been seen on another queue, the rule notifies its channels instead of retrying, " +
-	"unless every worker of that queue also serves the task's."
-
 // creationWarnings is for the author of a new rule. It is not repeated later, because nothing that they do would end it.
 func creationWarnings(tx store.Reader, r *Rule) (warnings []string, err error) {
 	if r.Action != Retry {
@@ -57,6 +54,8 @@ func notesOnRetryTerms(tx store.Reader, r *Rule, failures []Example) (notes []st
 		}
 	}
 	var doubts task.RetryDoubts
+	var rebuilt task.StepCounts
+	var refused task.Skipped
 	var targets []task.RetryTarget
 	for _, f := range failures[max(0, len(failures)-maxTermsRead):] {
 		target := task.RetryTarget{ProjectNo: r.project.No, Engine: f.Engine, TaskID: f.TaskID}
@@ -65,19 +64,26 @@ func notesOnRetryTerms(tx store.Reader, r *Rule, failures []Example) (notes []st
 		if err != nil {
 			return nil, err
 		}
-		doubts.Add(terms, task.RetryStatus{}, f.At.Add(r.wait(1)))
+		due := f.At.Add(r.wait(1))
+		if refusal := terms.Method(due, task.RetryWish{}).Refusal; refusal != "" && terms.IsCelery {
+			refused.Add(refusal, f.TaskID)
+			continue
+		}
+		doubts.Add(terms, task.RetryStatus{}, due)
+		rebuilt.AddRetry(terms, due)
 	}
-	if len(failures) > maxTermsRead && doubts != (task.RetryDoubts{}) {
+	if len(failures) > maxTermsRead {
 		notes = append(notes, "Expiry, arguments and queues were checked only for the last "+human.Count(maxTermsRead, "failure")+".")
 	}
-	if doubts.Expired > 0 {
-		notes = append(notes, "The rule would have skipped "+human.Count(doubts.Expired, "task")+" whose `expires` time had passed.")
+	if len(refused) > 0 {
+		notes = append(notes, "The rule would not have retried "+refused.String()+".")
 	}
-	doubts.Expired = 0 // those would not run
+	if warning := rebuilt.Warning(); warning != "" {
+		notes = append(notes, warning+" Set skip_steps to leave them out.")
+	} else if caveat := rebuilt.Caveat(); caveat != "" {
+		notes = append(notes, "Note that "+caveat+".")
+	}
 	notes = append(notes, doubts.Warnings()...)
-	if doubts.OtherQueue > 0 {
-		notes = append(notes, skipsMoves)
-	}
 	resends, err := notesOnResends(tx, targets)
 	return append(notes, resends...), err
 }

@@ -7,6 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/google/uuid"
+
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/agent/task"
@@ -21,6 +24,8 @@ const (
 	maxLinks = 100
 	// followFor is how long the task that a retry made is waited for.
 	followFor = 12 * time.Hour
+	// reportWithin is how long a rule waits for the message of a failure, whose event can arrive first.
+	reportWithin = 10 * time.Second
 )
 
 // retry counts, waits and issues. All is decided anew each time, in the transaction that issues.
@@ -47,7 +52,14 @@ func (t turn) retry() error {
 	} else if why != "" {
 		return t.end(Skipped, why)
 	}
-	if why, err := t.doubt(status); err != nil {
+	terms, err := t.task(run.Target).Terms(t.tx)
+	if err != nil {
+		return err
+	}
+	if due := run.CreatedAt.Add(reportWithin); terms.IsControlled && !terms.Reported && t.rule.Trigger == TaskFailed && now.Before(due) {
+		return t.wait(due, "waiting for the worker's report of the failure")
+	}
+	if why, err := t.doubt(status, terms); err != nil {
 		return err
 	} else if why != "" {
 		return t.leaveToAPerson(why)
@@ -80,6 +92,9 @@ func (t turn) retry() error {
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "encode a retry")
 	}
+	if terms.IsExact(now) {
+		return t.issueExact(payload, due, "issued "+what)
+	}
 	recorded := t.rule.RecordedArguments && engine.Of(run.Engine).Retry != engine.ByReference
 	if recorded {
 		if payload, err = command.WithReportedArguments(t.tx, run.ProjectNo, payload); err != nil {
@@ -89,6 +104,20 @@ func (t turn) retry() error {
 		}
 	}
 	return t.issue("retry_task", payload, recorded || ofLostTask, due, "issued "+what)
+}
+
+// issueExact needs no agent. since is from when the run could have acted.
+func (t turn) issueExact(payload []byte, since time.Time, what string) error {
+	return t.act(func(who access.Principal) error {
+		outage, err := t.brokerOutage(0)
+		if err != nil {
+			return err
+		}
+		if outage != "" {
+			return t.awaitBroker(outage, since, "waiting for the broker: "+outage)
+		}
+		return t.issueTo(who, uuid.Nil, "retry_task", payload, what)
+	})
 }
 
 // task names a task of the run's project and engine.
@@ -122,7 +151,7 @@ func (t turn) settled(status task.RetryStatus) (string, error) {
 		return "the result backend has no exception for it, so it may have been cancelled", nil
 	case now.isStep && t.rule.SkipSteps: // its parent was reported after its failure
 		return "it is or may be a step of a workflow", nil
-	case t.run.Engine != "celery" && !now.finishedAt.Equal(t.run.failedAt): // a Celery id is retried once, for its first failure
+	case t.run.Engine != "celery" && !now.finishedAt.Equal(t.run.failedAt): // late copies can redate a Celery task's end
 		return "the task has failed again since", nil
 	case status.Cancelled:
 		return command.CancelledByUser, nil
@@ -145,7 +174,7 @@ func (t turn) settled(status task.RetryStatus) (string, error) {
 }
 
 // doubt says why only a person can tell whether the task needs its retry; "" if the rule can.
-func (t turn) doubt(status task.RetryStatus) (string, error) {
+func (t turn) doubt(status task.RetryStatus, terms task.RetryTerms) (string, error) {
 	if status.RanAgain {
 		return "an earlier failure under its id was retried, and this one may be new work or a second delivery", nil
 	}
@@ -158,8 +187,8 @@ func (t turn) doubt(status task.RetryStatus) (string, error) {
 	if unheard, err := t.task(t.run.Target).ExpiryWasUnheard(t.tx); err != nil || unheard {
 		return "tasks of this name can expire, and the event with its `expires` time did not arrive", err
 	}
-	if move, err := t.task(t.run.Target).ExpectedMove(t.tx); err != nil || move != (task.QueueMove{}) {
-		return "its retry may go to " + move.String() + ". " + task.KeepQueueAdvice, err
+	if refusal := terms.Method(t.tx.Now(), task.RetryWish{}).Refusal; refusal != "" && terms.IsCelery {
+		return terms.Refusal(refusal), nil
 	}
 	return "", nil
 }
@@ -194,7 +223,7 @@ func retriesBefore(tx store.Reader, run *Run) (int, error) {
 	for range maxLinks {
 		last, n, err := lastStep(tx, run.ProjectNo, run.Engine, id)
 		anew := false
-		if err == nil && n > 0 && id == run.Target {
+		if err == nil && n > 0 && id == run.Target && run.Engine != engine.Celery { // its copies would pass for further runs
 			anew, err = queuedAnew(tx, last)
 		}
 		if err != nil || n > 0 && !anew {
@@ -221,7 +250,7 @@ func (t turn) retryRefused(cmd command.Command) error {
 		return t.failCommand(cmd, "the retry is "+task.MayHaveRun+clause(": ", text))
 	}
 	if !command.LacksArguments(text) {
-		return t.failCommand(cmd, "the agent could not retry it"+clause(": ", text))
+		return t.failCommand(cmd, "it could not be retried"+clause(": ", text))
 	}
 	const lacks = "Celery has not kept the task's arguments"
 	if !t.rule.RecordedArguments {
@@ -278,9 +307,14 @@ func (t turn) judgeRetry(cmd command.Command) error {
 		return err
 	}
 	what := fmt.Sprintf("retry %d of %d", run.step, t.rule.Times)
-	if id != run.Target {
+	switch {
+	case cmd.ByServer:
+		if made.state, err = task.EndOfExactRetry(t.tx, cmd.No); err != nil {
+			return err
+		}
+	case id != run.Target:
 		what += ", task " + id + ","
-	} else if made.finishedAt.Equal(run.failedAt) {
+	case made.finishedAt.Equal(run.failedAt):
 		made.state = task.Pending
 	}
 	if changed, err := t.task(id).GotChangedArguments(t.tx); err != nil {
@@ -299,7 +333,7 @@ func (t turn) judgeRetry(cmd command.Command) error {
 	}
 	switch age := t.tx.Now().Sub(run.ActedAt); {
 	case made.state == task.Success:
-		return t.judgeSuccess(what, made)
+		return t.judgeSuccess(what)
 	case made.state == task.Failure && run.step < t.rule.Times: // the chain is judged by its end
 		return t.end(NoHelp, what+failed)
 	case made.state == task.Failure:
@@ -318,24 +352,16 @@ func (t turn) judgeRetry(cmd command.Command) error {
 	}
 }
 
-// judgeSuccess ends a run whose retry has succeeded. If the task was a step of a workflow, the steps after it are still undone.
-func (t turn) judgeSuccess(what string, made taskNow) error {
-	role, err := t.task(t.run.Target).Role(t.tx)
+// judgeSuccess ends a run whose retry has succeeded. If a step of a workflow was rebuilt, the steps after it are still undone.
+func (t turn) judgeSuccess(what string) error {
+	work, err := task.WorkOf(t.tx, t.run.ProjectNo, t.run.Engine, []string{t.run.Target}, 0)
 	if err != nil {
 		return err
 	}
-	why := "ran alone: any later steps of its chain or chord did not run"
-	switch role {
-	case task.Step:
-	case task.LikelyStep:
-		// A task that the retry has sent can be reported after the retry's own end.
-		if t.tx.Now().Sub(made.finishedAt).Abs() < lookAgain {
-			return t.wait(t.tx.Now().Add(lookAgain), what+" succeeded, and may still send a next task")
-		}
-		why = "was not seen to send a next task: it may be the first step of a workflow"
-	default:
+	if !work[0].RetriedStep() {
 		return t.succeed(Helped, what+" succeeded")
 	}
+	why := "ran alone: any later steps of its chain or chord did not run"
 	title := "automation rule " + t.rule.Name + " has retried " + t.run.Subject + ", but later steps may be undone"
 	if err := t.reportUndone(title, "the successful retry of task "+t.run.Target+" ", why); err != nil {
 		return err

@@ -79,8 +79,6 @@ def store_arguments(sender, task_id, exception, einfo, **_):  # or a retry gets 
         request.args, request.kwargs = request.original
         sender.backend.store_result(task_id, exception, "FAILURE", einfo.traceback, request)
 
-` + markStepsRecipe + `
-
 @worker_init.connect
 def report_kept_arguments(sender, **_):  # or Signalbox warns before each such retry
     stats = sender.stats
@@ -147,7 +145,7 @@ func (t RetryTarget) GotChangedArguments(tx store.Reader) (bool, error) {
 
 // hasChangedArguments reports whether the Celery task that a retry made has other arguments than the original, although nobody gave any.
 func (r *RetryCommand) hasChangedArguments(tx store.Reader, projectNo int64) (bool, error) {
-	if r.idWasReused {
+	if r.idWasReused || r.Exact {
 		return false, nil
 	}
 	var tasks [2]Task

@@ -114,7 +114,7 @@ func (h *history) inOrder() []*step {
 	for i := range h.steps {
 		steps[i] = &h.steps[i]
 		for _, r := range steps[i].reports {
-			if r.process == streamReporter || steps[i].kind == stepReceived && len(steps[i].reports) > 1 {
+			if r.process == streamReporter || r.process == moduleReporter || steps[i].kind == stepReceived && len(steps[i].reports) > 1 {
 				continue
 			}
 			if reports[r.process]++; reports[r.process] > reports[witness] {

@@ -52,7 +52,8 @@ type RetryCommand struct {
 	Error        string
 	By           string // name of the person or key
 	Rule         string // name of the automation rule that issued it, with the permissions of By; "": none
-	OfStep       bool   // SQLIsStep of the original
+	Exact        bool   // see RetryMethod
+	OfStep       bool   // it is not exact, and SQLIsStep holds for the original
 	Unconfirmed  bool   // see RetryUnconfirmed
 	IssuedAt     time.Time
 	NewTaskID    string // "" until the agent names it
@@ -71,13 +72,10 @@ type Related struct {
 	Work        Work   // see RetryTarget.Work
 	CancelNote  string // see Cancel.note
 	Attempts    Attempts
-	IsStep      bool // see SQLIsStep
-	Role        Role
 	Expired     *bool // of a revoked task, if its agent reports that
-
-	PastExpiry      bool // see RetryTerms
-	ArgumentsAtRisk bool
-	OtherQueue      string
+	Terms       RetryTerms
+	Method      RetryMethod // of a retry that changes nothing
+	PastExpiry  bool
 }
 
 // ListBriefs is ListTasks without the large columns.
@@ -116,10 +114,7 @@ func (r *Records) RelatedTo(ctx context.Context, projectNo int64, engine, taskID
 		if rel.Attempts, err = attemptsOf(tx, projectNo, t.Engine, t.TaskID); err != nil {
 			return err
 		}
-		if rel.IsStep, rel.Expired, err = stepAndExpiry(tx, t.No); err != nil {
-			return err
-		}
-		if rel.Role, err = (RetryTarget{projectNo, t.Engine, t.TaskID}).Role(tx); err != nil {
+		if rel.Expired, err = selectExpired(tx, t.No); err != nil {
 			return err
 		}
 		if rel.RetryOf, err = RetryThatMade(tx, projectNo, t.Engine, t.TaskID); err != nil {
@@ -132,12 +127,10 @@ func (r *Records) RelatedTo(ctx context.Context, projectNo int64, engine, taskID
 		if rel.Work, err = (RetryTarget{projectNo, t.Engine, t.TaskID}).Work(tx, rel.RetryStatus); err != nil {
 			return err
 		}
-		terms, err := RetryTarget{projectNo, t.Engine, t.TaskID}.Terms(tx)
-		if err != nil {
+		if rel.Terms, err = (RetryTarget{projectNo, t.Engine, t.TaskID}).Terms(tx); err != nil {
 			return err
 		}
-		rel.PastExpiry, rel.ArgumentsAtRisk = terms.HasExpired(tx.Now()), terms.ArgumentsAtRisk
-		rel.OtherQueue = terms.OtherQueue
+		rel.Method, rel.PastExpiry = rel.Terms.Method(tx.Now(), RetryWish{}), rel.Terms.HasExpired(tx.Now())
 		cancel, err := CancelOf(tx, projectNo, t.Engine, t.TaskID)
 		if err != nil {
 			return err

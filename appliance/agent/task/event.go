@@ -87,12 +87,13 @@ type NewEvent struct {
 // ingestEvent is a decoded event: what is stored and what it says of tasks, workers and queues.
 type ingestEvent struct {
 	NewEvent
-	known bool // it applies to its task, which an event of an unknown kind does not
-	task  TaskEvent
-	at    time.Time // occurred_at before truncation
-	queue string    // "" when absent or unusable
-	wrk   string    // data.worker, likewise
-	own   string    // the worker whose connection brought it, where that is needed and known
+	known  bool // it applies to its task, which an event of an unknown kind does not
+	task   TaskEvent
+	at     time.Time      // occurred_at before truncation
+	queue  string         // "" when absent or unusable
+	wrk    string         // data.worker, likewise
+	report *FailureReport // that it was made from
+	own    string         // the worker whose connection brought it, where that is needed and known
 
 	startArgs, startKwargs []byte // as JSON: pools without child processes repeat the arguments when a task starts
 

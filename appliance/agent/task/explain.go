@@ -117,7 +117,7 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 			return err
 		}
 		if Terminal(e.Task.State) {
-			_, e.expired, err = stepAndExpiry(tx, e.Task.No)
+			e.expired, err = selectExpired(tx, e.Task.No)
 			return err
 		}
 		e.now, e.queue = tx.Now(), optional.Value(e.Task.Queue)

@@ -87,8 +87,10 @@ const (
 	backendReporter = 2
 	// streamReporter is Celery's event stream, in all its subscriptions: none of them hears what another has heard.
 	streamReporter = 3
+	// moduleReporter is the Python module, which reports only failures.
+	moduleReporter = 4
 	// firstProcess is the least hash of a real process.
-	firstProcess = 4
+	firstProcess = 5
 )
 
 // sighting is an event as the history takes it.
@@ -240,6 +242,9 @@ func (h *history) match(in *sighting) (found *step, passedOver bool) {
 	if in.kind == stepReceived {
 		return h.sameReceipt(in), false
 	}
+	if in.process == moduleReporter {
+		return h.failureOf(in), false
+	}
 	received := h.last(func(s *step) bool { return s.kind == stepReceived }) != nil
 	owns := !in.backlog && h.last(func(s *step) bool { return s.kind == stepReceived && s.reportOf(in.sender) != nil }) != nil
 	for i := range h.steps {
@@ -265,7 +270,7 @@ func (h *history) admits(in *sighting) bool {
 		return false
 	}
 	// Where a process's own order proves nothing, each further attempt on a worker needs a receipt.
-	unordered := in.process != soleReporter && in.kind != stepReceived && (in.backlog || h.horizon != 0)
+	unordered := in.process != soleReporter && in.process != moduleReporter && in.kind != stepReceived && (in.backlog || h.horizon != 0)
 	if !unordered || h.last(func(s *step) bool { return s.kind == in.kind && s.worker == in.worker }) == nil {
 		return true
 	}
@@ -289,7 +294,7 @@ func (h *history) endsTwice(in *sighting) bool {
 		}
 	}
 	switch c := h.counts(); {
-	case !in.celery || last != in.kind:
+	case !in.celery || last != in.kind || in.process == moduleReporter:
 		return false
 	case in.kind == stepRetried: // retries without a delay overlap, so two ends can follow two starts
 		return !in.stored && own.starts <= own.ends

@@ -69,6 +69,8 @@ type verdict struct {
 	implied *ingestEvent
 	// joined marks an agent's report of a receipt that the event stream has reported first.
 	joined bool
+	// isLatest marks the first copy of a FailureReport that is of the task's latest failure.
+	isLatest bool
 }
 
 // project applies an event to its task.
@@ -115,6 +117,10 @@ func (w *ingest) advance(row *taskRow, ev *ingestEvent) {
 		if e.step != nil {
 			row.set |= FieldHistory
 			row.follow(e, ev)
+		}
+		if ev.report != nil && e.step != nil && row.log.last(func(s *step) bool { return s.kind == stepFailed && s.heard > e.step.heard }) == nil {
+			ev.verdict.isLatest = true
+			row.describe(ev.report)
 		}
 		if e.details && e.step == row.log.last(func(s *step) bool { return s.kind.ends() }) {
 			row.addDetails(e.step, ev)

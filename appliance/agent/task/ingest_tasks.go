@@ -188,6 +188,11 @@ func (w *ingest) flushTasks() error {
 	if err := insertTasks(w.tx, w.g.peer.ProjectNo, fresh); err != nil {
 		return err
 	}
+	for _, row := range w.order {
+		if err := w.keepReports(row); err != nil {
+			return err
+		}
+	}
 	if err := w.reportReceipts(); err != nil {
 		return err
 	}

@@ -38,6 +38,9 @@ ORDER BY t.lost_at DESC LIMIT ?`, projectNo, since, worker, maxLostSteps)
 		return s, err
 	}
 	s.isCut = len(ids) == maxLostSteps
-	s.StepCounts, err = CountSteps(tx, projectNo, engine.Celery, ids)
+	work, err := WorkOf(tx, projectNo, engine.Celery, ids, 0)
+	for _, w := range work {
+		s.AddWork(w)
+	}
 	return s, err
 }

@@ -25,11 +25,14 @@ var rankedOutcomes = [...]Outcome{OutcomeSucceeded, OutcomeRunning, OutcomeUnkno
 
 // Work is the outcome of one task.
 type Work struct {
-	Outcome     Outcome
-	LastTaskID  string // the task that shows the outcome: the original, or one that a retry made
-	Role        Role
-	RetriedStep bool // the original is a known or likely step of a workflow, which its retry does not continue
+	Outcome    Outcome
+	LastTaskID string // the task that shows the outcome: the original, or one that a retry made
+	Rebuilt    bool   // an agent has retried the Celery task, which does not continue its workflow
+	Role       Role   // of a rebuilt one
 }
+
+// RetriedStep reports whether a known or likely step of a workflow was rebuilt.
+func (w Work) RetriedStep() bool { return w.Role == Step || w.Role == LikelyStep }
 
 // Work is zero for a task that has no retry, and none under way.
 func (t RetryTarget) Work(tx store.Reader, s RetryStatus) (Work, error) {
@@ -57,9 +60,9 @@ func (w Work) Note(taskID string) string {
 		return ""
 	case w.LastTaskID == taskID:
 		return "A retry was requested, and " + end + "."
-	case w.RetriedStep && w.Outcome == OutcomeSucceeded && w.Role == Step:
+	case w.Role == Step && w.Outcome == OutcomeSucceeded:
 		return "It was retried, and its last retry, task " + w.LastTaskID + ", succeeded. Any later steps of its workflow did not run."
-	case w.RetriedStep && w.Outcome == OutcomeSucceeded:
+	case w.Role == LikelyStep && w.Outcome == OutcomeSucceeded:
 		return "It was retried, and its last retry, task " + w.LastTaskID + ", succeeded. It may have left a workflow unfinished."
 	}
 	return "It was retried, and its last retry, task " + w.LastTaskID + ", " + end + "."

@@ -20,13 +20,17 @@ const (
 	sqlKeptItsID   = sqlHasRetry + `x.state = 'retried' AND coalesce(x.new_task_id, x.task_id) = x.task_id`
 	sqlIsRecent    = `(SELECT coalesce(completed_at, issued_at) > ?5 FROM commands WHERE command_no = `
 
+	sqlGapSinceRetry = `EXISTS (SELECT 1 FROM event_stream_gaps g WHERE g.project_no = ?1
+AND g.until > (SELECT issued_at FROM commands WHERE command_no = x.command_no))`
+
 	// sqlOutcomeRank is a position in rankedOutcomes. It is NULL for a task that leaves the outcome to its retry.
 	sqlOutcomeRank = `CASE
 WHEN t.state = 'success' AND line.step > 0 THEN 0
 WHEN t.task_no IS NULL THEN CASE WHEN ` + sqlLeadsOn + ` THEN NULL WHEN ` + sqlIsRecent + `line.made_by) THEN 1 ELSE 2 END
 WHEN ` + sqlHeld + ` THEN 2
 WHEN ` + sqlWaiting + ` OR ` + sqlHasRetry + `x.state = 'in_progress') THEN 1
-WHEN ` + sqlKeptItsID + `) THEN iif(t.engine <> 'celery' AND ` + sqlKeptItsID + ` AND ` + sqlIsRecent + `x.command_no)), 1, 2)
+WHEN ` + sqlKeptItsID + `) THEN iif(` + sqlKeptItsID + ` AND (t.engine <> 'celery' OR x.is_exact AND NOT ` + sqlGapSinceRetry + `)
+AND ` + sqlIsRecent + `x.command_no)), 1, 2)
 WHEN t.state = 'success' AND NOT ` + sqlLeadsOn + ` THEN 0
 WHEN ` + sqlHasRetry + `x.state = 'unconfirmed') THEN 2
 WHEN ` + sqlLeadsOn + ` THEN NULL
@@ -49,7 +53,8 @@ SELECT coalesce(` + sqlDirectSuccess + `, (WITH RECURSIVE line (task_id, step, m
 	WHERE x.state = 'retried' AND x.new_task_id <> x.task_id LIMIT 200)
 	SELECT min((` + sqlOutcomeRank + `) || ' ' || line.task_id)
 	FROM line LEFT JOIN tasks t ON t.project_no = ?1 AND t.engine = ?2 AND t.task_id = line.task_id), '2 ' || named.value),
-EXISTS (SELECT 1 FROM task_retries x WHERE x.project_no = ?1 AND x.engine = ?2 AND x.task_id = named.value AND x.state = 'retried')
+iif(?2 = 'celery' AND EXISTS (SELECT 1 FROM task_retries x WHERE x.project_no = ?1 AND x.engine = ?2 AND x.task_id = named.value
+AND x.state = 'retried' AND NOT x.is_exact), (SELECT ` + sqlRoleRank + ` FROM (SELECT ?1 AS project_no, ?2 AS engine, named.value AS task_id) t), -1)
 FROM json_each(?3) named`
 )
 
@@ -58,29 +63,27 @@ func WorkOf(tx store.Reader, projectNo int64, engine string, taskIDs []string, f
 	if len(taskIDs) == 0 {
 		return nil, nil
 	}
-	roles, err := rolesOf(tx, projectNo, engine, taskIDs)
-	if err != nil {
-		return nil, err
-	}
 	ids, _ := json.Marshal(taskIDs) // strings cannot fail
 	work := make([]Work, 0, len(taskIDs))
-	err = store.Each(tx, func(row *store.Row) error {
-		w, err := scanWork(row, roles[len(work)])
+	err := store.Each(tx, func(row *store.Row) error {
+		w, err := scanWork(row)
 		work = append(work, w)
 		return err
 	}, sqlWork, projectNo, engine, string(ids), fromCommand, tx.Now().Add(-retryReportedWithin))
 	return work, err
 }
 
-func scanWork(row *store.Row, role Role) (w Work, err error) {
+func scanWork(row *store.Row) (w Work, err error) {
 	var best string
-	var wasRetried bool
-	if err := row.Scan(&best, &wasRetried); err != nil {
+	var roleRank int // -1: it was not rebuilt
+	if err := row.Scan(&best, &roleRank); err != nil {
 		return w, err
 	}
 	digit, id, _ := strings.Cut(best, " ")
 	rank, err := strconv.Atoi(digit)
-	w.Outcome, w.LastTaskID, w.Role = rankedOutcomes[rank], id, role
-	w.RetriedStep = wasRetried && (role == Step || role == LikelyStep && w.Outcome == OutcomeSucceeded)
+	w.Outcome, w.LastTaskID = rankedOutcomes[rank], id
+	if w.Rebuilt = roleRank >= 0; w.Rebuilt {
+		w.Role = rankedRoles[roleRank]
+	}
 	return w, err
 }

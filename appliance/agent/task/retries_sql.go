@@ -15,15 +15,16 @@ const SQLRuleName = `(SELECT u.rule_name FROM automation_commands uc CROSS JOIN 
 WHERE uc.command_no = c.command_no)`
 
 // SQLNewTask is id and state of the task that the row x of task_retries made, each empty while it is not known.
-const SQLNewTask = `coalesce(x.new_task_id, ''), coalesce((SELECT n.state FROM tasks n
-WHERE n.project_no = x.project_no AND n.engine = x.engine AND n.task_id = x.new_task_id), '')`
+const SQLNewTask = `coalesce(x.new_task_id, ''), coalesce(iif(x.is_exact, x.end_state, (SELECT n.state FROM tasks n
+WHERE n.project_no = x.project_no AND n.engine = x.engine AND n.task_id = x.new_task_id)), '')`
 
 const (
 	// A bulk_retry command can complete without having retried each of its tasks.
 	sqlRetryCommandStatus = `iif(c.status = 'completed' AND x.state = 'none', 'failed', c.status)`
 
 	sqlRetry = `SELECT c.id, x.task_id, ` + sqlRetryCommandStatus + `, coalesce(c.error, ''), coalesce(` + SQLIssuerName + `, c.issued_by, ''),
-c.issued_at, ` + SQLNewTask + `, coalesce(` + SQLRuleName + `, ''), EXISTS (SELECT 1 FROM tasks t WHERE ` + sqlRetryOfTask + ` AND ` + SQLIsStep + `),
+c.issued_at, ` + SQLNewTask + `, coalesce(` + SQLRuleName + `, ''), x.is_exact,
+NOT x.is_exact AND (SELECT ` + SQLIsStep + ` FROM (SELECT x.project_no, x.engine, x.task_id) t),
 x.state = 'unconfirmed', EXISTS (SELECT 1 FROM tasks t WHERE ` + sqlRetryOfTask + ` AND t.received_at > x.task_received_at) FROM task_retries x `
 	sqlWithCommand   = ` CROSS JOIN commands c ON c.command_no = x.command_no WHERE x.project_no = ?1 AND x.engine = ?2 AND ` + SQLNamedRetry
 	sqlRetriesOf     = sqlRetry + sqlWithCommand + ` AND x.task_id = ?3 ORDER BY x.command_no DESC LIMIT ?4`
@@ -59,7 +60,7 @@ func firstRetry(list []RetryCommand, err error) (*RetryCommand, error) {
 }
 
 func scanRetry(row *store.Row) (r RetryCommand, err error) {
-	err = row.Scan(&r.ID, &r.TaskID, &r.Status, &r.Error, &r.By, &r.IssuedAt, &r.NewTaskID, &r.NewTaskState, &r.Rule, &r.OfStep,
+	err = row.Scan(&r.ID, &r.TaskID, &r.Status, &r.Error, &r.By, &r.IssuedAt, &r.NewTaskID, &r.NewTaskState, &r.Rule, &r.Exact, &r.OfStep,
 		&r.Unconfirmed, &r.idWasReused)
 	return r, err
 }

@@ -8,15 +8,19 @@ const SQLNamedRetry = `x.named_task_id = x.task_id`
 const sqlBeginRetry = `WITH RECURSIVE same_work (id) AS (SELECT ?3 UNION SELECT x.new_task_id FROM same_work w
 CROSS JOIN task_retries x ON x.project_no = ?1 AND x.engine = ?2 AND x.task_id = w.id WHERE +x.new_task_id IS NOT NULL
 AND NOT EXISTS (SELECT 1 FROM tasks t WHERE ` + sqlRetryOfTask + ` AND ` + sqlOfEarlierRun + `))
-INSERT INTO task_retries (project_no, engine, task_id, command_no, named_task_id, state, task_finished_at, task_received_at)
-SELECT ?1, ?2, w.id, ?4, ?3, 'in_progress', s.finished_at, s.received_at
+INSERT INTO task_retries (project_no, engine, task_id, command_no, named_task_id, state, task_finished_at, task_received_at, is_exact)
+SELECT ?1, ?2, w.id, ?4, ?3, 'in_progress', s.finished_at, s.received_at, ?5 AND w.id = ?3
 FROM same_work w LEFT JOIN tasks s ON s.project_no = ?1 AND s.engine = ?2 AND s.task_id = w.id
 WHERE true ON CONFLICT DO UPDATE SET named_task_id = ?3 WHERE task_retries.task_id = ?3`
 
 // Begin records that a new command retries the task. It also counts for the tasks that earlier retries made, which are the same work:
 // otherwise a failed first retry would be retried after the second has succeeded.
-func (t RetryTarget) Begin(tx *store.Tx, commandNo int64) error {
-	_, err := tx.Exec(sqlBeginRetry, t.ProjectNo, t.Engine, t.TaskID, commandNo)
+func (t RetryTarget) Begin(tx *store.Tx, commandNo int64, isExact bool) error {
+	_, err := tx.Exec(sqlBeginRetry, t.ProjectNo, t.Engine, t.TaskID, commandNo, isExact)
+	if err == nil {
+		_, err = tx.Exec(`UPDATE failure_reports SET is_retried = 1 WHERE NOT is_retried
+AND task_no = (SELECT task_no FROM tasks WHERE project_no = ? AND engine = ? AND task_id = ?)`, t.ProjectNo, t.Engine, t.TaskID)
+	}
 	return err
 }
 
@@ -30,7 +34,7 @@ func (t RetryTarget) Withdraw(tx *store.Tx, commandNo int64) error {
 func (t RetryTarget) Report(tx *store.Tx, commandNo int64, state RetryState, newTaskID string) error {
 	_, err := tx.Exec(`UPDATE task_retries SET state = ?, new_task_id = ? WHERE command_no = ? AND named_task_id = ? AND state <> 'retried'`,
 		string(state), store.OrNull(newTaskID), commandNo, t.TaskID)
-	if err != nil || newTaskID == "" {
+	if err != nil || newTaskID == "" || newTaskID == t.TaskID {
 		return err
 	}
 	if err := t.recordQueue(tx, commandNo); err != nil {

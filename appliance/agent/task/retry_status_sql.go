@@ -10,13 +10,13 @@ const (
 	sqlRetryOfTask = `x.project_no = t.project_no AND x.engine = t.engine AND x.task_id = t.task_id`
 
 	// Since the retry, a worker has received the Celery task's id anew, and that run has ended too.
-	sqlOfEarlierRun = `((t.engine = 'celery' AND x.state IN ('retried', 'unconfirmed') AND t.received_at > x.task_received_at
+	sqlOfEarlierRun = `((t.engine = 'celery' AND NOT x.is_exact AND x.state IN ('retried', 'unconfirmed') AND t.received_at > x.task_received_at
 AND t.finished_at > x.task_finished_at) IS TRUE)`
 
-	// A retry that gets a new id, as Celery's always does, does not fail under the old one: without a new receipt, later reports are
+	// A retry that gets a new id, as a rebuilt one in Celery does, does not fail under the old one: without a new receipt, later reports are
 	// other workers' copies, whatever their times. A job that keeps its id, as RQ's does, has failed again when its finished_at changes.
 	sqlOfThisFailure = sqlRetryOfTask + ` AND (x.state = 'in_progress' OR t.engine = 'celery' OR x.new_task_id <> t.task_id
-OR x.task_finished_at IS t.finished_at) AND NOT ` + sqlOfEarlierRun
+OR x.task_finished_at IS t.finished_at) AND x.end_state IS NULL AND NOT ` + sqlOfEarlierRun
 
 	sqlRanAgain = `EXISTS (SELECT 1 FROM task_retries x WHERE ` + sqlRetryOfTask + ` AND ` + sqlOfEarlierRun + `)`
 
@@ -57,7 +57,8 @@ AND NOT EXISTS (SELECT 1 FROM events v WHERE v.task_no = t.task_no AND v.kind = 
 
 	// A task stays failed when its application sends it again under the same id. An earlier event of the kind shows that the later
 	// one is not merely dated by another clock. A sending is dated after the publish, by when a quick task may have ended.
-	sqlSentAgain = `(t.engine = 'celery' AND t.state = 'failure' AND EXISTS (SELECT 1 FROM events v WHERE v.task_no = t.task_no
+	sqlSentAgain = `(t.engine = 'celery' AND t.state = 'failure' AND NOT ` + sqlHasRetry + `x.is_exact AND x.state <> 'none')
+AND EXISTS (SELECT 1 FROM events v WHERE v.task_no = t.task_no
 AND v.kind IN ('task.sent', 'task.received') AND v.occurred_at > t.finished_at + iif(v.kind = 'task.sent', 1000000, 0)
 AND EXISTS (SELECT 1 FROM events w WHERE w.task_no = t.task_no AND w.kind = v.kind AND w.occurred_at <= t.finished_at))) IS TRUE`
 

@@ -6,12 +6,27 @@ import (
 	"signalbox/appliance/kit/human"
 )
 
-// RetryTerms is what a Celery retry does not keep of its task. It is a new message, with the arguments from the result backend.
+// RetryTerms is what decides how a task can be retried, and how a rebuilt retry differs from it.
 type RetryTerms struct {
+	IsCelery        bool
 	ExpiresAt       time.Time // of the task, or of one whose retries led to it; zero if none is known
-	ArgumentsAtRisk bool      // the task could change its arguments before Celery stored them
-	OtherQueue      string    // where the retry may run instead of the task's queue; "" if nothing suggests that
+	ArgumentsAtRisk bool      // the task could change its arguments before the result backend stored them
+	OtherQueue      string    // where a rebuilt retry is known to run instead of the task's queue
+	roleRank        int
+
+	// From the task's FailureReport.
+	Reported       bool
+	HasMessage     bool // and the server may send it
+	MayHaveChanged bool // see TaskChangedArguments
+	InChord        bool
+	LeftOut        string
+
+	// Of its project.
+	HasAgent, IsControlled bool
 }
+
+// Role is that of the task that began its line of retries.
+func (t RetryTerms) Role() Role { return rankedRoles[t.roleRank] }
 
 // QueueMove is the queue of a task and the different one of its retry; zero if there is no move.
 type QueueMove struct{ From, To string }
@@ -19,7 +34,7 @@ type QueueMove struct{ From, To string }
 func (m QueueMove) String() string { return "queue " + m.To + " instead of " + m.From }
 
 // KeepQueueAdvice says how to prevent a QueueMove.
-const KeepQueueAdvice = "The agent cannot set a retry's queue. In Celery, only `task_routes` can"
+const KeepQueueAdvice = "A rebuilt retry follows `task_routes`, and only an exact one keeps its queue"
 
 // HasExpired reports whether the task's sender no longer wants it to run.
 func (t RetryTerms) HasExpired(now time.Time) bool {
@@ -48,6 +63,9 @@ func (d *RetryDoubts) Add(t RetryTerms, s RetryStatus, now time.Time) {
 	}
 	if s.Prefetched {
 		d.Prefetched++
+	}
+	if t.IsExact(now) {
+		return
 	}
 	if t.HasExpired(now) {
 		d.Expired++
@@ -129,7 +147,7 @@ func RetryWarnings(pastExpiry, argumentsAtRisk bool, otherQueue string) (warning
 
 const (
 	wouldRunLate           = " would run after the `expires` time that the sender set."
-	mayLeaveQueue          = " may be retried on another queue"
+	mayLeaveQueue          = " would be retried on another queue"
 	mayGetChangedArguments = " had a list or dict as an argument. If a task changed one while it ran, its retry gets the changed value. " +
 		"To prevent that for later failures, add keep_arguments from `signalbox workers show WORKER` to your Celery app."
 )

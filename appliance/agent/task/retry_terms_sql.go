@@ -6,10 +6,8 @@ import (
 )
 
 const (
-	// A retry has no expiry of its own, so it inherits that of the tasks before it.
-	sqlExpiresAt = `iif(t.engine = 'celery', (WITH RECURSIVE earlier (task_id) AS (SELECT t.task_id UNION SELECT x.task_id FROM earlier
-CROSS JOIN task_retries x INDEXED BY task_retries_by_new_task ON x.project_no = t.project_no AND x.engine = t.engine AND x.new_task_id = earlier.task_id)
-SELECT max(o.expires_at) FROM earlier CROSS JOIN tasks o ON o.project_no = t.project_no AND o.engine = t.engine AND o.task_id = earlier.task_id), NULL)`
+	// A rebuilt retry has no expiry of its own, so it inherits that of the tasks before it.
+	sqlExpiresAt = `iif(t.engine = 'celery', (` + sqlEarlier + `SELECT max(o.expires_at)` + sqlFromEarlier + `), NULL)`
 
 	// A task gets copies of the outermost list and dict, so only what is nested in them can change. Without a key, the value is
 	// the text from Celery's events.
@@ -25,21 +23,36 @@ AND k.name = t.worker_name AND k.report ->> 'keeps_arguments_since' <= t.finishe
 	sqlArgumentsAtRisk = `(t.engine = 'celery' AND t.state IN ('failure', 'success') AND NOT ` + sqlArgumentsKept + ` AND ` + sqlHasNestedArguments + `)`
 )
 
-// SQLRetryTerms selects the fields of the RetryTerms of the task t, in their order.
-const SQLRetryTerms = sqlExpiresAt + `, ` + sqlArgumentsAtRisk + `, ` + sqlOtherQueue
+const (
+	sqlIsControlled = `EXISTS (SELECT 1 FROM brokers WHERE project_no = t.project_no AND engine = t.engine AND control)`
+	sqlHasReport    = `EXISTS (SELECT 1 FROM failure_reports WHERE task_no = t.task_no`
+)
 
-// Terms reads the task's RetryTerms. They are zero for a task that is not stored.
+// SQLRetryTerms selects the RetryTerms of the task t, for RetryTerms.Columns.
+const SQLRetryTerms = `t.engine = 'celery', ` + sqlExpiresAt + `, ` + sqlArgumentsAtRisk + `, ` + sqlOtherQueue + `, ` + sqlRoleRank + `,
+` + sqlHasReport + `), ` + sqlHasReport + ` AND sealed IS NOT NULL) AND ` + sqlIsControlled + `, ` + sqlHasReport + ` AND NOT is_first),
+` + sqlHasReport + ` AND in_chord), coalesce((SELECT left_out FROM failure_reports WHERE task_no = t.task_no), ''),
+EXISTS (SELECT 1 FROM agents WHERE project_no = t.project_no AND revoked_at IS NULL), ` + sqlIsControlled
+
+// Columns returns what to scan a row into that ends with SQLRetryTerms.
+func (t *RetryTerms) Columns(before ...any) []any {
+	return append(before, &t.IsCelery, &t.ExpiresAt, &t.ArgumentsAtRisk, &t.OtherQueue, &t.roleRank, &t.Reported, &t.HasMessage,
+		&t.MayHaveChanged, &t.InChord, &t.LeftOut, &t.HasAgent, &t.IsControlled)
+}
+
+// Terms reads the task's RetryTerms. A command can retry a task that no event has reported, so any id has them.
 func (t RetryTarget) Terms(tx store.Reader) (terms RetryTerms, err error) {
-	err = tx.QueryRow(`SELECT `+SQLRetryTerms+` FROM tasks t WHERE t.project_no = ? AND t.engine = ? AND t.task_id = ?`,
-		t.ProjectNo, t.Engine, t.TaskID).Scan(&terms.ExpiresAt, &terms.ArgumentsAtRisk, &terms.OtherQueue)
-	return terms, store.NoRowIsZero(err)
+	err = tx.QueryRow(`SELECT `+SQLRetryTerms+` FROM (SELECT ?1 AS project_no, ?2 AS engine, ?3 AS task_id, s.task_no, s.name, s.queue,
+coalesce(s.state, '') AS state, s.args, s.kwargs, s.worker_name, s.finished_at
+FROM (SELECT 1) LEFT JOIN tasks s ON s.project_no = ?1 AND s.engine = ?2 AND s.task_id = ?3) t`, t.ProjectNo, t.Engine, t.TaskID).Scan(terms.Columns()...)
+	return terms, err
 }
 
 // ExpiryWasUnheard reports whether the task may have an expiry that is not stored: others of its name have one, and only an agent
 // has reported its receipt, as during a gap in Celery's events. A retry has no expiry of its own.
 func (t RetryTarget) ExpiryWasUnheard(tx store.Reader) (bool, error) {
 	var othersExpire bool
-	err := tx.QueryRow(`SELECT t.expires_at IS NULL
+	err := tx.QueryRow(`SELECT t.expires_at IS NULL AND NOT `+sqlHasReport+`)
 AND EXISTS (SELECT 1 FROM tasks o INDEXED BY tasks_expiring WHERE o.project_no = t.project_no AND o.name = t.name AND o.expires_at IS NOT NULL)
 AND NOT EXISTS (SELECT 1 FROM task_retries x WHERE x.project_no = t.project_no AND x.engine = t.engine AND x.new_task_id = t.task_id)
 FROM tasks t WHERE t.project_no = ? AND t.engine = ? AND t.task_id = ?`, t.ProjectNo, t.Engine, t.TaskID).Scan(&othersExpire)

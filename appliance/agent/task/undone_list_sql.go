@@ -14,13 +14,14 @@ const (
 	sqlDoneByRetry = `EXISTS (SELECT 1 FROM task_retries x CROSS JOIN tasks n ON n.project_no = x.project_no AND n.engine = x.engine
 AND n.task_id = x.new_task_id WHERE ` + sqlOfThisFailure + ` AND x.state = 'retried' AND x.new_task_id <> x.task_id AND n.state = 'success')`
 
-	// sqlFailedLater finds the failed tasks n that the retries of the task t have led to.
-	sqlFailedLater = `WITH RECURSIVE line (task_id) AS (
+	// sqlLaterTasks finds the tasks n that the retries of the task t have led to, and that meet the condition which follows.
+	sqlLaterTasks = `WITH RECURSIVE line (task_id) AS (
 SELECT x.new_task_id FROM task_retries x WHERE ` + sqlOfThisFailure + ` AND x.state = 'retried' AND x.new_task_id <> x.task_id
 UNION SELECT x.new_task_id FROM line CROSS JOIN task_retries x ON x.project_no = t.project_no AND x.engine = t.engine
 AND x.task_id = line.task_id WHERE x.state = 'retried' AND x.new_task_id <> x.task_id LIMIT 200)
 SELECT 1 FROM line CROSS JOIN tasks n ON n.project_no = t.project_no AND n.engine = t.engine AND n.task_id = line.task_id
-WHERE n.state = 'failure'`
+WHERE `
+	sqlFailedLater    = sqlLaterTasks + `n.state = 'failure'`
 	sqlLaterIsOfGroup = ` AND EXISTS (SELECT 1 FROM events e CROSS JOIN failures f ON f.occurred_at = e.occurred_at
 AND f.event_no = e.event_no AND f.failure_group_no = ` + sqlGroupNo + ` WHERE e.task_no = n.task_no)`
 )

@@ -7,38 +7,18 @@ import (
 	"signalbox/appliance/kit/human"
 )
 
-// Celery's agent retries a task by sending its name and arguments again, without the chain or chord that it belonged to.
+// Celery's agent rebuilds a task from its name and arguments, without the chain or chord that it belonged to.
 const (
-	// RunsAlone goes with the retry of a task whose Role is unknown.
-	RunsAlone = "a Celery retry runs the task alone: if it is a step of a chain or chord, the remaining steps do not run"
-	// StepRunsAlone goes with the retry of a Step.
-	StepRunsAlone = "a retry runs that step alone: the rest of its chain and the callback of its chord do not run. " +
+	// RunsAlone goes with every rebuilt retry.
+	RunsAlone = "the retry is rebuilt: it runs as a new task, without the original's headers and options, and the remaining steps of " +
+		"a chain or chord do not run"
+	// StepRunsAlone goes with the rebuilt retry of a Step.
+	StepRunsAlone = "a rebuilt retry runs that step alone: the rest of its chain and the callback of its chord do not run. " +
 		"If steps remain, start those from your application: starting the whole workflow again repeats the earlier ones"
-	// LikelyStepRunsAlone goes with the retry of a LikelyStep.
-	LikelyStepRunsAlone = "either its traceback was masked or cut, which hides the note of mark_steps, or it or a successful run of its " +
-		"name has sent a task, and Signalbox cannot tell a chain or chord from a plain call or a link_error. " +
-		"A retry runs it alone, and repeats any calls that it made before it failed. " +
+	// LikelyStepRunsAlone goes with the rebuilt retry of a LikelyStep.
+	LikelyStepRunsAlone = "another task sent it, and its worker has not reported whether steps follow. A rebuilt retry runs it alone. " +
 		"Check whether steps remain, and start only those from your application"
 )
-
-// The marks that markStepsRecipe puts into a traceback.
-const (
-	workflowMark = "(later steps did not run)"
-	lastStepMark = "(no steps follow)"
-)
-
-// markStepsRecipe uses the traceback, because that reaches Signalbox both through the agent and through Celery's events.
-// It clears the tasks that would pass for steps: those with a parent, and those whose error callback becomes their child.
-// It has no plain else, because the request is empty when the worker reports a killed process.
-// It masks whole lines, since a mask within one could break up a secret that the agent would have recognized.
-const markStepsRecipe = `@task_failure.connect
-def mark_steps(sender, einfo, **_):  # or the first step of a chain or chord looks like any other task
-    # Masks lines with an email address, or the agent masks the whole traceback, including the note.
-    text, masked = re.subn(r"(?m)^([\w.]+: )?.*@[\w.-]+\.[A-Za-z]{2}.*", r"\1[REDACTED]", einfo.traceback)
-    if sender.request.chain or sender.request.chord or sender.request.callbacks:
-        einfo.traceback = text.replace("\n", "\n  ` + workflowMark + `\n", 1)
-    elif sender.request.parent_id or sender.request.errbacks or (masked and sender.request.id):
-        einfo.traceback = text.replace("\n", "\n  ` + lastStepMark + `\n", 1)`
 
 // StepsWarning goes with the preview and the result of a retry of that many steps, of which some are only likely; "" for none.
 func StepsWarning(steps, likely int) string {
@@ -47,7 +27,7 @@ func StepsWarning(steps, likely int) string {
 		parts = append(parts, human.Plural(known, "task is a step", "tasks are steps")+" of a workflow, and "+StepRunsAlone+".")
 	}
 	if likely > 0 {
-		parts = append(parts, human.Plural(likely, "task may be the first step", "tasks may be first steps")+" of a workflow: "+
+		parts = append(parts, human.Plural(likely, "task may be a step", "tasks may be steps")+" of a workflow: "+
 			LikelyStepRunsAlone+".")
 	}
 	return strings.Join(parts, " ")
@@ -63,7 +43,7 @@ func settleWorkflow(task, project string) string {
 
 // adviseOnWorkflow tells how to end the mark that a successful retry leaves on a step.
 func (e *explanation) adviseOnWorkflow() {
-	if !e.work.RetriedStep || e.work.Outcome != OutcomeSucceeded || e.retries.Cancelled {
+	if !e.work.RetriedStep() || e.work.Outcome != OutcomeSucceeded || e.retries.Cancelled {
 		return
 	}
 	settle := settleWorkflow("celery:"+e.pastableID(), e.project)
@@ -76,12 +56,12 @@ func (r Role) Warning() string {
 	case Step:
 		return "is a step of a workflow, and " + StepRunsAlone
 	case LikelyStep:
-		return "may be the first step of a workflow: " + LikelyStepRunsAlone
+		return "may be a step of a workflow: " + LikelyStepRunsAlone
 	}
 	return ""
 }
 
-// RetryCaveat is what a retry on the engine leaves undone; "" is nothing.
+// RetryCaveat is what a retry through an agent of the engine leaves undone; "" is nothing.
 func RetryCaveat(engine string) string {
 	if engine == "celery" {
 		return RunsAlone

@@ -23,7 +23,7 @@ type Broker struct {
 	Queues       []string      `json:"queues"`
 	State        string        `json:"state" limit:"enum=connected|unreachable"`
 	Error        *string       `json:"error" doc:"Why the last read failed"`
-	Warning      *string       `json:"warning" doc:"What the last read could not count, and why the broker refuses new tasks"`
+	Warning      *string       `json:"warning" doc:"What the last read could not count, why the broker refuses new tasks, and which reports of failures are missing"`
 	FailingSince *Time         `json:"failing_since"`
 	NeverRead    bool          `json:"never_read" doc:"No read of this target has succeeded yet"`
 	Events       *BrokerEvents `json:"events" doc:"null unless the server is to listen to Celery's events"`

@@ -25,7 +25,7 @@ type BulkRetry struct {
 	Error        *string         `json:"error"`
 	IssuedBy     *string         `json:"issued_by"`
 	IssuedByName *string         `json:"issued_by_name,omitempty"`
-	Caveat       string          `json:"caveat,omitempty" doc:"What the retries may leave undone; absent if no task can be a step of a workflow"`
+	Caveat       string          `json:"caveat,omitempty" doc:"What rebuilt Celery retries lose; absent if there are none"`
 	CreatedAt    Time            `json:"created_at"`
 	EndedAt      *Time           `json:"ended_at"`
 	TimeoutAt    Time            `json:"timeout_at"`
@@ -42,7 +42,7 @@ type BulkOutcomes struct {
 	Unknown      int `json:"unknown,omitempty" doc:"Tasks whose retry is unconfirmed, lost or without a result"`
 	Revoked      int `json:"revoked,omitempty" doc:"Tasks whose retry was cancelled or has expired after it was queued"`
 	NotRetried   int `json:"not_retried,omitempty" doc:"Tasks for which no retry was queued"`
-	Steps        int `json:"steps,omitempty" doc:"Retried tasks that are known or likely steps of a Celery workflow, which a retry does not continue"`
+	Steps        int `json:"steps,omitempty" doc:"Retried tasks that are known or likely steps of a Celery workflow, which their rebuilt retry does not continue"`
 	LikelySteps  int `json:"likely_steps,omitempty" doc:"Of steps, those that are only likely: see workflow_role"`
 }
 
@@ -63,12 +63,12 @@ type BulkPlan struct {
 	MustConfirm  bool           `json:"must_confirm"`
 	Engine       *string        `json:"engine"`
 	RejectedKeys []string       `json:"rejected_keys" doc:"Ignored filter keys"`
-	LeftOut      int            `json:"left_out" doc:"Tasks skipped because of an earlier retry"`
+	LeftOut      int            `json:"left_out" doc:"Tasks that are skipped"`
 	Unconfirmed  int            `json:"unconfirmed" doc:"Counted tasks whose earlier retry was never confirmed"`
 	Steps        int            `json:"steps,omitempty" doc:"Counted tasks that are known or likely steps of a Celery workflow"`
 	LikelySteps  int            `json:"likely_steps,omitempty" doc:"Of steps, those that are only likely: see workflow_role"`
 	Warning      string         `json:"warning,omitempty" doc:"Set if counted tasks may run twice: without a known end, already retried, or from before a restore; if a user cancelled them; or if they have expired or may have changed their arguments"`
-	Caveat       string         `json:"caveat,omitempty" doc:"What the retries may leave undone; absent if no task can be a step of a workflow"`
+	Caveat       string         `json:"caveat,omitempty" doc:"What rebuilt Celery retries lose; absent if there are none"`
 	Until        Time           `json:"until"`
 	WaitingFor   *string        `json:"waiting_for"`
 	Tasks        []PlannedTask  `json:"tasks" doc:"The first 20"`
@@ -81,7 +81,7 @@ type BulkPlan struct {
 
 // SkippedTasks are the tasks that a retry leaves out for one reason.
 type SkippedTasks struct {
-	Reason  string   `json:"reason" doc:"retried, in_progress, unconfirmed, redelivered, ran_again, resent, maybe_resent, returned, maybe_cancelled, prefetched, unfinished, succeeded, cancelled, or after a restore held or unknown"`
+	Reason  string   `json:"reason" doc:"retried, in_progress, unconfirmed, redelivered, ran_again, resent, maybe_resent, returned, maybe_cancelled, prefetched, unfinished, succeeded, cancelled, expired, changed_arguments, chord, step, other_queue, no_message, or after a restore held or unknown"`
 	Count   int      `json:"count"`
 	TaskIDs []string `json:"task_ids" doc:"The first 100"`
 	Summary string   `json:"summary"`

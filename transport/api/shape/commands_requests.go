@@ -71,6 +71,7 @@ type RetryTask struct {
 	OverrideArgs      json.RawMessage `json:"override_args,omitzero" limit:"type=array,bytes=65536" doc:"Needs override_kwargs"`
 	OverrideKwargs    json.RawMessage `json:"override_kwargs,omitzero" limit:"type=object,bytes=65536" doc:"Needs override_args"`
 	RecordedArguments bool            `json:"recorded_arguments,omitzero" doc:"Use the recorded arguments if Celery has not kept them"`
+	Rebuild           bool            `json:"rebuild,omitzero" doc:"If no exact retry is possible, rebuild a Celery task even if it is known to differ. Otherwise that is refused"`
 	OriginalHadArgs   *bool           `json:"original_had_args,omitzero" doc:"Default: from the stored task"`
 	ETA               *float64        `json:"eta,omitzero" limit:"min=0,max=100000000000" doc:"When to run, in POSIX seconds"`
 	ETASeconds        *int            `json:"eta_seconds,omitzero" limit:"min=0,max=86400" doc:"A delay, instead of eta"`
@@ -151,6 +152,7 @@ type NewBulkRetry struct {
 	DryRun         bool            `json:"dry_run,omitzero"`
 	SkipOptions
 	RecordedArguments bool `json:"recorded_arguments,omitzero" doc:"Use the recorded arguments if Celery has not kept them"`
+	Rebuild           bool `json:"rebuild,omitzero" doc:"If no exact retry is possible, rebuild a Celery task even if it is known to differ. Otherwise that is refused"`
 	ConfirmCount      *int `json:"confirm_count,omitzero" limit:"min=0,max=10000" doc:"The expected number of tasks"`
 }
 

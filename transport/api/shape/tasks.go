@@ -196,6 +196,7 @@ type TaskRetry struct {
 	Error        *string `json:"error"`
 	IssuedByName string  `json:"issued_by_name"`
 	RuleName     string  `json:"rule_name,omitempty" doc:"Automation rule that issued it"`
+	Exact        bool    `json:"exact,omitempty" doc:"The server has sent the failed Celery message again"`
 	OfStep       bool    `json:"of_step,omitempty" doc:"is_step of the original; the retry does not continue its workflow"`
 	Unconfirmed  bool    `json:"unconfirmed,omitempty" doc:"The retry may have run, whatever its status"`
 	IssuedAt     Time    `json:"issued_at"`
@@ -209,8 +210,8 @@ type TaskRelated struct {
 	FailureID    *string      `json:"failure_id"`
 	RetryOf      *TaskRetry   `json:"retry_of"`
 	Retries      []*TaskRetry `json:"retries"`
-	IsStep       bool         `json:"is_step" doc:"Its Celery worker marked it as a step, another task sent it, it has sent one and steps may follow, or its traceback is masked; a retry runs it alone"`
-	WorkflowRole string       `json:"workflow_role,omitempty" doc:"step, likely_step (it has sent a task without succeeding, other runs of its name have sent one, or its traceback is masked), standalone or unknown. A retry has that of its original"`
+	IsStep       bool         `json:"is_step" doc:"workflow_role is step or likely_step"`
+	WorkflowRole string       `json:"workflow_role,omitempty" doc:"step or standalone, as its worker has reported; otherwise likely_step if another task sent it, or unknown. A rebuilt retry has that of its original"`
 	Expired      *bool        `json:"expired" doc:"Whether a revoked task expired; null if its agent does not report that"`
 
 	RetryState string `json:"retry_state" doc:"Why a retry may run it twice or against a cancel: none, in_progress, retried, unconfirmed, redelivered, ran_again, resent, maybe_resent, resend_unknown, returned, maybe_cancelled, unfinished, succeeded, cancelled, end_unknown, start_unknown, or after a restore held or unknown"`
@@ -220,10 +221,15 @@ type TaskRelated struct {
 	RetryOutcome string `json:"retry_outcome,omitempty" doc:"What has become of its retries and of theirs: succeeded, failed_again, still_running, unknown or revoked"`
 	LastTaskID   string `json:"last_task_id,omitempty" doc:"The task that shows retry_outcome"`
 
-	PastExpiry      bool `json:"past_expiry" doc:"A retry would run after the expires time of this Celery task, or of the one that it is a retry of"`
-	ArgumentsAtRisk bool `json:"arguments_at_risk" doc:"A retry gets a list or dict argument as this Celery task left it, which may be changed"`
+	ExactRetry     bool   `json:"exact_retry,omitzero" doc:"A retry that changes nothing sends the failed Celery message again. Any other is rebuilt by an agent"`
+	MessageLeftOut string `json:"message_left_out,omitempty" doc:"Why its worker's report had no message: too_large, queue_full, no_queue or unreadable"`
+	RetryRefusal   string `json:"retry_refusal,omitempty" doc:"Why such a retry is refused"`
+	NeedsRebuild   bool   `json:"needs_rebuild,omitzero" doc:"rebuild lifts that refusal"`
 
-	OtherQueue string `json:"other_queue,omitempty" doc:"The queue on which a retry may run instead of this task's"`
+	PastExpiry      bool `json:"past_expiry" doc:"A retry would run after the expires time of this Celery task, or of the one that it is a retry of"`
+	ArgumentsAtRisk bool `json:"arguments_at_risk" doc:"A rebuilt retry gets a list or dict argument as this Celery task left it, which may be changed"`
+
+	OtherQueue string `json:"other_queue,omitempty" doc:"The queue on which a rebuilt retry is known to run instead of this task's"`
 
 	Attempts          []TaskAttempt `json:"attempts"`           // oldest first; of a long series the last hundred
 	Receipts          int           `json:"receipts"`           // how often a worker took the task

@@ -1,0 +1,64 @@
+package command
+
+import (
+	"signalbox/appliance/agent/engine"
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/kit/fault"
+	"signalbox/store"
+)
+
+// FieldRebuild is the field with which a retry accepts that it is known to differ from its task.
+const FieldRebuild = "rebuild"
+
+// RetryRefused is the detail "error" of a retry that task.RetryTerms.Method refuses.
+const RetryRefused = "retry_refused"
+
+// chooseMethod decides how a request retries its task. It sets exact, or a refusal that a repeat of the request does not get.
+func (d *draft) chooseMethod(tx store.Reader, projectNo int64) (terms task.RetryTerms, err error) {
+	root := d.doc.Root()
+	target := task.RetryTarget{ProjectNo: projectNo, Engine: payloadEngine(root), TaskID: stringOf(root.Get("task_id"))}
+	if terms, err = target.Terms(tx); err != nil {
+		return terms, err
+	}
+	wish := task.RetryWish{Rebuild: isTrue(root.Get(FieldRebuild)),
+		Edited: !root.Get("override_args").IsAbsent() || !root.Get("priority").IsAbsent()}
+	method := terms.Method(tx.Now(), wish)
+	if d.exact, d.refusal = method.Exact, nil; method.Refusal == "" {
+		return terms, nil
+	}
+	advice := ""
+	switch {
+	case method.Refusal.CanBeRebuilt() && terms.HasAgent:
+		advice = ". To run it alone as a new task all the same, add --rebuild (API: rebuild)"
+	case method.Refusal.CanBeRebuilt():
+		advice = ". To run it alone all the same, send it from your application, or add an agent and use --rebuild"
+	}
+	d.refusal = fault.New(fault.Conflict, "%s:%s was not retried: %s%s", target.Engine, target.TaskID, terms.Refusal(method.Refusal), advice).
+		With("error", RetryRefused).With("retry_state", string(method.Refusal))
+	return terms, nil
+}
+
+// refuseRebuiltInBulk keeps the one command with which an agent rebuilds many Celery tasks from those that must not be rebuilt.
+func refuseRebuiltInBulk(tx store.Reader, cmd Command) error {
+	if cmd.Action != "bulk_retry" || cmd.RetryEngine != engine.Celery {
+		return nil
+	}
+	targets, err := task.RetryTargets(tx, cmd.No)
+	if err != nil {
+		return err
+	}
+	for _, t := range targets {
+		terms, err := t.Terms(tx)
+		if err != nil {
+			return err
+		}
+		if terms.Method(tx.Now(), task.RetryWish{}) != (task.RetryMethod{}) {
+			return fault.New(fault.Conflict, "the agent would rebuild celery:%s, which would differ from its original: "+
+				"use `signalbox bulk-retries start` (API: bulk-retry-requests) instead", t.TaskID).With("error", RetryRefused)
+		}
+	}
+	return nil
+}
+
+// AsksToRebuild reports whether a retry, or the parent of a bulk retry, has FieldRebuild.
+func (c Command) AsksToRebuild() bool { return payloadFlag(c.Payload, FieldRebuild) }
