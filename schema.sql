@@ -170,7 +170,6 @@ CREATE TABLE tasks (
   expires_at    INTEGER,                    -- its sender does not want it to start later
   broker_loss   INTEGER,                    -- the end of the gap after which it had left its queue, if no counted start accounts for that
   sealed        BLOB,                       -- args and kwargs, encrypted, if they are whole but for masked secrets
-  argument_facts INTEGER NOT NULL DEFAULT 0, -- what Celery's events have shown of its arguments (task/hidden_arguments.go)
   repeated_at        INTEGER,               -- its latest start, if its broker keeps delivering it again (task/repeats.go)
   repeated_starts    INTEGER,
   repeated_successes INTEGER,
@@ -485,15 +484,6 @@ CREATE TRIGGER task_retries_command_deleted AFTER DELETE ON commands BEGIN
   DELETE FROM task_retries WHERE command_no = old.command_no AND NOT EXISTS (SELECT 1 FROM tasks t
     WHERE t.project_no = task_retries.project_no AND t.engine = task_retries.engine AND t.task_id = task_retries.task_id);
 END;
-
--- The names of Celery tasks whose senders have hidden arguments. A row outlives the tasks that showed it.
-CREATE TABLE hiding_task_names (
-  project_no   INTEGER NOT NULL REFERENCES projects (project_no),
-  name         TEXT    NOT NULL,
-  masked_up_to INTEGER NOT NULL, -- how far the masking of earlier tasks has come, by task_no
-  last_task_no INTEGER NOT NULL, -- the last of those
-  PRIMARY KEY (project_no, name)
-) STRICT, WITHOUT ROWID;
 
 -- The tasks that a user has cancelled and not retried since, whether or not the cancel stopped anything. A row stays until both its
 -- task and its command are deleted.

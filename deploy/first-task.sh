@@ -58,20 +58,12 @@ quietly venv/bin/pip install --no-compile 'z4j-celery~=1.13.0' celery
 echo "Running a task"
 cat >hello.py <<'END'
 import threading, time
-from contextlib import nullcontext
-import z4j_celery  # connects the worker to Signalbox
+import signalbox_celery  # connects the worker to Signalbox
 from celery import Celery, signals
 
 app = Celery("hello", broker="memory://localhost")  # stands in for Redis or RabbitMQ
 app.conf.broker_transport_options = {"polling_interval": 0.1}
 app.conf.worker_send_task_events = True
-
-@signals.worker_init.connect
-def fork_safely(sender, **_):  # or new pool processes can hang on a connection or lock of the agent
-    sender.app.pool.collect_resource = lambda *_: None
-    sender.app.amqp._event_dispatcher.mutex = nullcontext()
-    stats = sender.stats
-    sender.stats = lambda: {**stats(), "fork_safe": True}  # shows Signalbox that this has run
 
 @app.task
 def add(a, b):
@@ -86,6 +78,7 @@ def send():
 def begin(**_):
     threading.Thread(target=send, daemon=True).start()
 END
+signalbox workers module >signalbox_celery.py
 quietly signalbox agents mint "$agent" --out agent.env
 install -d -m 0700 -o nobody home
 chmod 711 .
@@ -93,7 +86,7 @@ chmod 600 "$log"
 (
   # shellcheck source=/dev/null
   . ./agent.env
-  cd home && cp ../hello.py .
+  cd home && cp ../hello.py ../signalbox_celery.py .
   HOME=$PWD exec setpriv --reuid nobody --regid nogroup --clear-groups \
     ../venv/bin/celery -A hello worker --concurrency 1 --hostname "$agent@%h"
 ) >>"$log" 2>&1 &

@@ -86,7 +86,7 @@ var (
 		Name: "worker_fork_risk", Trigger: "worker_offline", Level: Waiting, Scope: Project, Resource: "workers", Of: "worker",
 		Title:  "worker {id} can stall when it starts a pool process",
 		Remedy: "signalbox workers show {id}",
-		Cause:  "a Celery worker with an agent starts new pool processes, and lacks [`fork_safely`](task-queues.md#forking-workers)",
+		Cause:  "a Celery worker with an agent starts new pool processes, and lacks [`signalbox_celery`](task-queues.md#forking-workers)",
 	})
 	EventsInterrupted = declare(Condition{
 		Name: "events_interrupted", Trigger: "broker_unreachable", Level: Failing, Scope: Project, Resource: "queues", Of: "broker",

@@ -55,7 +55,7 @@ func (p *agents) workers(own *offsite.Ownership) []worker {
 		{"event packing", time.Minute, func(ctx context.Context) (int, error) {
 			// In turns, or packing could store a copy of an event that it has read before the masking.
 			total := 0
-			for _, slice := range []sliced.Slice[int]{p.historyMasker.Slice, p.upkeep.records.MaskEarlierTasks, p.upkeep.records.PackEvents} {
+			for _, slice := range []sliced.Slice[int]{p.historyMasker.Slice, p.upkeep.records.PackEvents} {
 				n, err := sliced.Paced(ctx, p.clock, slice)
 				total += n
 				if err != nil {

@@ -53,7 +53,7 @@ func TestInteropAKilledDjangoWorkerIsOffline(t *testing.T) {
 	r.writeFile("settings.py", djangoSettings+djangoRecipe(t)+"\n")
 	r.startRedis()
 	start := func(name string) *daemon {
-		return r.startDaemon(name, filepath.Join(filepath.Dir(python), "celery"), append(r.agentEnv(r.agent, name), "PYTHONPATH="+r.dir),
+		return r.startDaemon(name, filepath.Join(filepath.Dir(python), "celery"), r.agentEnv(r.agent, name),
 			"-A", "mysite", "worker", "--concurrency", "1", "--hostname", name+"@vm")
 	}
 	await := func(want string) {

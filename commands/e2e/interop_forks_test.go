@@ -85,9 +85,9 @@ func (r *rig) printedRecipe(worker string) string {
 	var out strings.Builder
 	stdio := cli.Stdio{In: strings.NewReader(""), Out: &out, Err: &out, Env: []string{}}
 	commands.Execute(r.t.Context(), []string{"workers", "show", worker, "--data-dir", r.server.dir}, stdio, cli.Assets{})
-	_, code, found := strings.Cut(out.String(), "\nfrom ")
+	_, code, found := strings.Cut(out.String(), "\nimport ")
 	if !found {
 		r.t.Fatalf("no recipe in: %s", &out)
 	}
-	return "from " + code
+	return "import " + code
 }

@@ -161,7 +161,13 @@ func (r *rig) restartWorker() {
 
 func (r *rig) pythonEnv() []string {
 	return []string{"PATH=" + os.Getenv("PATH"), "HOME=" + r.dir, "LANG=C.UTF-8", "PYTHONDONTWRITEBYTECODE=1",
-		"PYTHONUNBUFFERED=1", "INTEROP_REDIS=" + r.redisURL(), "INTEROP_RAN=" + filepath.Join(r.dir, "ran")}
+		"PYTHONUNBUFFERED=1", "INTEROP_REDIS=" + r.redisURL(), "INTEROP_RAN=" + filepath.Join(r.dir, "ran"),
+		"PYTHONPATH=" + r.pythonPath()}
+}
+
+// pythonPath has signalbox_celery, and the files that a test writes.
+func (r *rig) pythonPath() string {
+	return filepath.Join(r.tools.source, "../../../../deploy/signalbox-celery") + ":" + r.dir
 }
 
 // awaitOnline waits until the server shows the agent with a live session.

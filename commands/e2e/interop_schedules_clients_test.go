@@ -73,7 +73,7 @@ func (r *rig) checkDeclaredSchedules() {
 		Token string `json:"token"`
 	}
 	r.rest("POST", "/api-keys", map[string]any{"name": "deploy", "role": "operator", "scopes": []string{"schedules:write"}}, &key)
-	env := append(r.pythonEnv(), "PYTHONPATH="+r.tools.source, "INTEROP_KEY="+key.Token, "Z4J_HOME="+filepath.Join(r.dir, "web"),
+	env := append(r.pythonEnv(), "PYTHONPATH="+r.tools.source+":"+r.pythonPath(), "INTEROP_KEY="+key.Token, "Z4J_HOME="+filepath.Join(r.dir, "web"),
 		"Z4J_AUTOSTART=false") // an agent that connected for a moment could take a fire away with it
 	for name, value := range r.mint("web").Env {
 		env = append(env, name+"="+value)

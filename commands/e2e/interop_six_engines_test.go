@@ -102,7 +102,7 @@ func (r *rig) startRedisOnPort(args ...string) string {
 
 func (s *shop) env() []string {
 	return append(s.pythonEnv(), "INTEROP_REDIS="+s.redis, "PATH="+s.bin+":"+os.Getenv("PATH"), "dramatiq_queue_prefetch=1",
-		"PYTHONPATH="+s.dir+":"+filepath.Join(s.tools.source, "shop"))
+		"PYTHONPATH="+s.pythonPath()+":"+filepath.Join(s.tools.source, "shop"))
 }
 
 func (s *shop) startWorker(name string) *daemon {

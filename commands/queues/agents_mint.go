@@ -140,7 +140,7 @@ func adviseMinted(o *cli.Options, name, brainURL string) {
 	} else if strings.HasPrefix(brainURL, "http://") {
 		o.Out.Say("workers accept plain http only to a loopback host; those on other machines, or that use long-poll, need https")
 	}
-	o.Out.Say("Celery's agent reports arguments that argsrepr or kwargsrepr hides; put @z4j_celery.z4j_meta(keep_kwargs=[]) below @app.task on such tasks")
+	o.Out.Say("a Celery app needs the line \"import signalbox_celery\"; `signalbox workers module` prints that module")
 }
 
 // minted keeps the bytes of its agent for --json.

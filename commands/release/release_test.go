@@ -101,7 +101,7 @@ func TestTheInstalledManualHasItsFiles(t *testing.T) {
 		cd "$top"; sh deploy/package/stage.sh "$HOME/signalbox" "$HOME" /usr "$HOME/usr"`)
 	doc := dir + "/usr/share/doc/signalbox"
 	sh(t, doc, `ls THIRD_PARTY_NOTICES.txt SECURITY.md docs/openapi.json deploy/grafana/signalbox.json deploy/prometheus/alerts.yml
-		cd deploy/compose/worker; ls Dockerfile requirements.txt tasks.py`)
+		cd deploy/compose/worker; ls Dockerfile requirements.txt tasks.py ../../signalbox-celery/signalbox_celery.py`)
 	compose := sh(t, doc, "cat deploy/compose/compose.yaml")
 	if strings.Count(compose, "image: signalbox\n") != 2 || strings.Count(compose, "build:") != 1 || strings.Contains(compose, "../..") {
 		t.Errorf("the compose file must use the image, as there is no source tree:\n%s", compose)

@@ -42,7 +42,7 @@ services:
     restart: unless-stopped
 
   worker:
-    build: {context: worker}
+    build: {context: .., dockerfile: compose/worker/Dockerfile}
     command: [sh, -c, ". /agent/worker.env && exec celery -A tasks worker --hostname worker@compose --concurrency 2 --loglevel INFO"]
     environment:
       SSL_CERT_FILE: /trust/bundle.pem # the public roots and Signalbox's authority

@@ -36,7 +36,7 @@ put 0644 $doc README.md SECURITY.md config.example.toml "$manual/THIRD_PARTY_NOT
 # Of deploy/, only what the manual links to or names: a user's own files there may hold secrets.
 linked=$(grep -rhoE '\]\((\.\./)*deploy/[^)#]+' README.md docs | sed 's|^[]()./]*||' | sort -u)
 for file in $(find docs -type f ! -name '.*') $linked deploy/daemon.example.toml deploy/compose/worker/Dockerfile \
-  deploy/compose/worker/requirements.txt; do
+  deploy/compose/worker/requirements.txt deploy/signalbox-celery/signalbox_celery.py; do
   [ ! -f "$file" ] || put 0644 "$doc/${file%/*}" "$file"
 done
 # An installation has no source tree to build the image from.

@@ -1,7 +1,8 @@
 """Connects a Celery application to Signalbox. Import it where you define the app, or in Django's settings.
 
-A worker then reports each failed task with its original message, which Signalbox needs for an exact retry. The reports wait in the
-queue `signalbox.reports` of your broker, which must be Redis or RabbitMQ. If the z4j agent is installed, this import loads it too.
+A worker then reports each failed task with its original message, which Signalbox needs for an exact retry, and beat reports its
+schedule. The reports wait in the queue `signalbox.reports` of your broker, which must be Redis or RabbitMQ. If the z4j agent is
+installed, this import loads it too.
 """
 
 import base64
@@ -9,10 +10,12 @@ import contextlib
 import copy
 import dataclasses
 import functools
+import json as plain_json
 import logging
 import os
 import pickle
 import re
+import socket
 import threading
 import time
 import uuid
@@ -22,7 +25,7 @@ from typing import Any
 
 import celery
 from amqp.exceptions import MessageNacked
-from celery import bootsteps, signals
+from celery import bootsteps, schedules, signals
 from celery.utils.imports import symbol_by_name
 from celery.utils.saferepr import saferepr
 from celery.utils.time import maybe_iso8601, maybe_make_aware
@@ -47,6 +50,9 @@ TEXT_BYTES = 52_000
 MEMORY_LENGTH = 2_000  # these two bound the unsent reports of a process, and also its first messages
 MEMORY_BYTES = 16 * MIB
 BROKER_TIMEOUT = 5.0
+BEAT_BACKLOG = 10  # beat adds nothing to a longer queue, so it cannot fill one that nobody reads
+BEAT_CHECK_SECONDS = 60
+BEAT_REPEAT_SECONDS = 3600
 RETRY_HEADER = "signalbox_retry"
 
 Report = dict[str, Any]
@@ -116,6 +122,7 @@ class Pending:
     report: Report
     size: int
     find_route: Callable[[], str | None] | None = None
+    is_delivered: bool | None = None  # None while it waits
 
 
 class Outbox:
@@ -137,18 +144,20 @@ class Outbox:
     def new_report(self, kind: str) -> Report:
         return {"version": 1, "id": str(uuid.uuid4()), "type": kind, "at": time.time(), "worker": self.node, "pid": os.getpid()}
 
-    def add(self, report: Report, find_route: Callable[[], str | None] | None = None) -> None:
+    def add(self, report: Report, find_route: Callable[[], str | None] | None = None) -> Pending:
         size = len(json.dumps(report))
         if size > REPORT_BYTES - 1024 or self.size + size > MEMORY_BYTES * 3 // 4:
             leave_out(report, "too_large" if size > REPORT_BYTES - 1024 else "queue_full")
             size, find_route = len(json.dumps(report)), None
+        item = Pending(report, size, find_route)
         with self.changed:
-            if len(self.pending) >= MEMORY_LENGTH or self.size + size > MEMORY_BYTES:
+            if len(self.pending) < MEMORY_LENGTH and self.size + size <= MEMORY_BYTES:
+                self.pending.append(item)
+                self.size += size
+            else:
                 self.dropped += 1
-                return
-            self.pending.append(Pending(report, size, find_route))
-            self.size += size
             self.wake()
+        return item
 
     def count_dropped(self) -> None:
         with self.changed:
@@ -191,18 +200,20 @@ class Outbox:
             report["route"], item.find_route = item.find_route(), None
         report.setdefault("dropped", self.dropped)  # a report that is sent twice must not change
         queue = self.connect()
-        is_delivered = queue.put(json.dumps(report), bool(report.get("message")))
+        has_turn = report["type"] != "beat" or queue.length() < BEAT_BACKLOG
+        is_delivered = has_turn and queue.put(json.dumps(report), bool(report.get("message")))
         if not is_delivered and leave_out(report, "queue_full"):
             is_delivered = queue.put(json.dumps(report), False)
         with self.changed:
             self.pending.popleft()
             self.size -= item.size
+            item.is_delivered = is_delivered
             if is_delivered:
                 self.dropped -= report["dropped"]
             elif report["type"] == "failure":
                 self.dropped += 1
             self.changed.notify_all()
-        self.warn("" if is_delivered else f"{QUEUE} is full; Signalbox takes the reports after `signalbox brokers set --control`")
+        self.warn("" if is_delivered else f"{QUEUE} has no room; Signalbox takes the reports after `signalbox brokers set --control`")
 
     def connect(self) -> RedisQueue | RabbitQueue:
         if self.queue is None:
@@ -427,6 +438,8 @@ def reporting_request(base: Any, reporter: Reporter) -> type:
                 self.signalbox_is_settled = True
                 if type == "task-retried" and not self.request_dict.get("retries"):
                     reporter.keep_first(self.id, self.message, {**self.message.headers, **self.signalbox_headers})
+            if self.name != self.type:  # Celery's task-received had only the shadow name
+                fields["registered_name"] = self.type
             return super().send_event(type, **fields)
 
         # After a time limit Celery can send task-failed and then requeue the task, so the report waits for the end of these two.
@@ -554,7 +567,9 @@ def hide_from_agent(app: Any) -> None:
             if request is not None and request.id == fields["task_id"]:
                 for part, text in hidden_arguments(app, request, fields.get("args"), fields.get("kwargs")).items():
                     event.data[part] = fields["redaction"].scrub(text)
-                event.data["arguments_checked"] = True
+                # A retry has lost argsrepr and kwargsrepr if a worker without this module sent it.
+                headers = getattr(request, "request_dict", None) or vars(request)
+                event.data["arguments_checked"] = not headers.get("retries") or RETRY_HEADER in headers
             return event
 
         return build_event
@@ -571,6 +586,92 @@ def fork_safely(app: Any) -> None:
     app.pool.collect_resource = lambda *_: None
     # The agent holds this lock while it publishes task-sent. Each sender has its own producer, so the lock can go.
     app.amqp._event_dispatcher.mutex = contextlib.nullcontext()
+
+
+# Beat
+
+
+class ScheduleReporter:
+    """Reports beat's schedule when it changes, and every hour in case the server has not got it."""
+
+    def __init__(self, scheduler: Any, outbox: Outbox) -> None:
+        self.scheduler = scheduler
+        self.outbox = outbox
+        self.last: Pending | None = None
+        self.checked_at = self.sent_at = float("-inf")
+
+    def check(self) -> None:
+        now, last = time.monotonic(), self.last
+        if now - self.checked_at < BEAT_CHECK_SECONDS or (last and last.is_delivered is None):
+            return
+        self.checked_at = now
+        try:
+            entries = list_entries(self.scheduler)
+            if last and last.is_delivered and last.report["schedules"] == entries and now - self.sent_at < BEAT_REPEAT_SECONDS:
+                return
+            report = self.outbox.new_report("beat") | {"app": self.scheduler.app.main or "", "schedules": entries}
+            if len(json.dumps(report)) > REPORT_BYTES - 1024:
+                self.outbox.warn("beat's schedule is over 2 MiB")
+                return
+            self.last, self.sent_at = self.outbox.add(report), now
+        except Exception as error:  # noqa: BLE001  an error here would stop beat
+            self.outbox.warn(f"reading beat's schedule fails with {type(error).__name__}")
+
+
+def list_entries(scheduler: Any) -> list[Report]:
+    """Does not read scheduler.schedule, in which django-celery-beat and RedBeat have only the entries that are due soon."""
+    app = scheduler.app
+    if not hasattr(scheduler, "Model"):
+        return [describe_entry(app, name, entry) for name, entry in app.conf.beat_schedule.items()]
+    entries = []
+    for row in scheduler.Model.objects.select_related("interval", "crontab", "solar", "clocked").order_by("name"):
+        with contextlib.suppress(ValueError):  # beat disables such a row
+            entry = {"task": row.task, "schedule": row.schedule, "args": json.loads(row.args or "[]"), "kwargs": json.loads(row.kwargs or "{}")}
+            is_enabled = row.enabled and not (row.start_time and row.start_time.timestamp() > time.time())
+            entries.append(describe_entry(app, row.name, entry | {"options": {"queue": row.queue}}) | {"is_enabled": is_enabled})
+    return entries
+
+
+def describe_entry(app: Any, name: str, entry: Mapping[str, Any]) -> Report:
+    timing, options = schedules.maybe_schedule(entry["schedule"], app=app), entry.get("options") or {}
+    if isinstance(timing, schedules.crontab):
+        fields = (timing.minute, 0, 59), (timing.hour, 0, 23), (timing.day_of_month, 1, 31), (timing.month_of_year, 1, 12), (timing.day_of_week, 0, 6)
+        kind, expression = "cron", " ".join(cron_field(*field) for field in fields)
+    elif isinstance(timing, schedules.schedule):
+        kind, expression = "interval", f"{timing.seconds:f}".rstrip("0").removesuffix(".")
+    elif isinstance(timing, schedules.solar):
+        kind, expression = "solar", timing.event
+    else:
+        kind, expression = "clocked" if hasattr(timing, "clocked_time") else "cron", str(getattr(timing, "clocked_time", type(timing).__name__))
+    queue = options.get("queue")
+    return {
+        "name": name,
+        "task_name": entry["task"],
+        "kind": kind,
+        "expression": expression,
+        "timezone": str(timing.tz) if isinstance(timing, schedules.crontab) else "UTC",
+        "queue": str(getattr(queue, "name", queue) or ""),
+        "args": shown(entry.get("args") or [], "argsrepr" in options, ["[REDACTED]"]),
+        "kwargs": shown(entry.get("kwargs") or {}, "kwargsrepr" in options, {"[REDACTED]": "[REDACTED]"}),
+        "is_enabled": True,
+    }
+
+
+def cron_field(values: set[int], first: int, last: int) -> str:
+    ordered = sorted(values)
+    if ordered == list(range(first, last + 1)):
+        return "*"
+    if len(ordered) > 2 and ordered == list(range(first, last + 1, ordered[1] - ordered[0])):
+        return f"*/{ordered[1] - ordered[0]}"
+    return ",".join(map(str, ordered))
+
+
+def shown(arguments: Any, is_hidden: bool, mask: object) -> Any:
+    """Returns a copy of an entry's arguments, by which Signalbox tells the runs of entries with the same task apart."""
+    try:
+        return mask if is_hidden else plain_json.loads(plain_json.dumps(arguments, allow_nan=False))
+    except (TypeError, ValueError):
+        return mask
 
 
 # Setup
@@ -605,3 +706,18 @@ class Signalbox(bootsteps.StartStopStep):
 @signals.worker_init.connect
 def set_up_worker(sender: Any, **_: object) -> None:
     sender.app.steps["worker"].add(Signalbox)
+
+
+@signals.beat_init.connect
+def set_up_beat(sender: Any, **_: object) -> None:
+    outbox = Outbox(sender.app, f"celerybeat@{socket.gethostname()}")
+    if outbox.driver not in QUEUE_TYPES:
+        return
+    reporter, tick = ScheduleReporter(sender.scheduler, outbox), sender.scheduler.tick
+
+    def tick_and_report(*args: Any, **kwargs: Any) -> Any:
+        interval = tick(*args, **kwargs)
+        reporter.check()
+        return interval
+
+    sender.scheduler.tick = tick_and_report

@@ -9,23 +9,17 @@ import (
 
 func TestARetryUsesTheTextOfCelerysEvents(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct{ args, kwargs, setup, refusal string }{
+	for _, c := range []struct{ args, kwargs, refusal string }{
 		{args: `(6039, 1.0)`, kwargs: `{'to': 'O\'Brien'}`},
 		{args: `(1, Decimal('12.50'))`, kwargs: `{}`, refusal: "they are not plain"},
 		{args: `(1, ...)`, kwargs: `{}`, refusal: "they are truncated"},
 		{args: `(1,)`, kwargs: `{'token': '[REDACTED]'}`, refusal: "they are masked"},
 		{args: `(1,)`, kwargs: `{'card': '**** **** **** 5678'}`, refusal: "they are hidden"},
-		{args: `(1,)`, kwargs: `{}`, setup: `UPDATE tasks SET argument_facts = 14`, refusal: "they are hidden"},
-		{args: `(1,)`, kwargs: `{}`, setup: `INSERT INTO hiding_task_names (project_no, name, masked_up_to, last_task_no)
-SELECT project_no, name, 0, 0 FROM tasks`, refusal: "they are hidden"},
 	} {
 		r := newRig(t)
 		r.forgetful = true
 		r.fail("t")
 		r.exec(`UPDATE tasks SET exception = 'NotRegistered', args = json_quote(?), kwargs = json_quote(?)`, c.args, c.kwargs)
-		if c.setup != "" {
-			r.exec(c.setup)
-		}
 		q := r.request("")
 		q.RecordedArguments = true
 		r.start(q)

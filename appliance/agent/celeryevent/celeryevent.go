@@ -55,6 +55,7 @@ type Event struct {
 	At       time.Time // by the sender's clock
 
 	TaskID, Name, Queue  string
+	RegisteredName       string // signalbox_celery adds it where Name is a shadow name
 	RootID, ParentID     string
 	Args, Kwargs, Result string // as Python prints them, cut, and with any secrets in clear
 	Exception, Traceback string
@@ -172,6 +173,8 @@ func (e *Event) read(key []byte, v rawjson.Value) {
 		e.NonStringID = v.Kind() != rawjson.String
 	case "name":
 		e.Name = boundedText(v)
+	case "registered_name":
+		e.RegisteredName = boundedText(v)
 	case "queue":
 		e.Queue = boundedText(v)
 	case "root_id":

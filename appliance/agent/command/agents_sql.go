@@ -6,6 +6,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/task"
 	"signalbox/store"
 )
 
@@ -69,6 +70,9 @@ func selectTask(tx store.Reader, projectNo int64, engine, taskID string) (t Task
 	err = tx.QueryRow(`SELECT name, priority, priority_reported, args, kwargs FROM tasks WHERE project_no = ? AND engine = ? AND task_id = ?`,
 		projectNo, engine, taskID).Scan(&t.Name, &t.Priority, &t.PriorityReported, &args, &kwargs)
 	t.HadArgs = holdsArguments(args, "[]") || holdsArguments(kwargs, "{}")
+	if err == nil {
+		t.NameMayBeLabel, err = task.RetryTarget{ProjectNo: projectNo, Engine: engine, TaskID: taskID}.NameMayBeLabel(tx)
+	}
 	return t, err
 }
 

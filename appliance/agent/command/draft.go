@@ -203,7 +203,10 @@ func (d *draft) describeTask(tx store.Reader, projectNo int64, set map[string][]
 	for _, name := range d.derived {
 		switch name {
 		case "task_name":
-			set[name] = rawjson.AppendString(nil, truncate.Runes(task.Name, 500))
+			// The agent finds the name where it finds the arguments: in the result backend.
+			if !task.NameMayBeLabel || !root.Get("override_args").IsAbsent() || !root.Get("override_kwargs").IsAbsent() {
+				set[name] = rawjson.AppendString(nil, truncate.Runes(task.Name, 500))
+			}
 		case "original_had_args":
 			set[name] = strconv.AppendBool(nil, task.HadArgs)
 		case "priority":

@@ -41,6 +41,7 @@ type Task struct {
 	Name             string
 	Priority         string
 	PriorityReported bool // see Task
+	NameMayBeLabel   bool // see task.RetryTarget
 	HadArgs          bool // arguments of the original were reported
 }
 

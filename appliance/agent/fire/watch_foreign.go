@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/agent/argument"
 	"signalbox/appliance/agent/schedule"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
@@ -137,7 +138,11 @@ func possibleSenders(t sighting, named []*schedule.Schedule) (senders []*schedul
 	if t.args == nil && t.kwargs == nil { // some engines report none
 		return all, len(all) == 1
 	}
-	if same := slices.DeleteFunc(slices.Clone(all), func(s *schedule.Schedule) bool { return !s.SendsArguments(t.args, t.kwargs) }); len(same) > 0 {
+	args, kwargs := t.args, t.kwargs
+	if printed := task.ReadPrintedArguments(args, kwargs); printed.Obstacle == nil {
+		args, kwargs = printed.Args, printed.Kwargs
+	}
+	if same := slices.DeleteFunc(slices.Clone(all), func(s *schedule.Schedule) bool { return !s.SendsArguments(args, kwargs) }); len(same) > 0 {
 		return same, true
 	}
 	if json.Unmarshal(t.args, new([]any)) == nil && !argument.HasMask(t.args) && !argument.HasMask(t.kwargs) {

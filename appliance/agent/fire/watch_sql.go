@@ -94,7 +94,7 @@ func insertForeignRun(tx *store.Tx, s *schedule.Schedule, id uuid.UUID, t sighti
 // anyWorkerReports tells whether a run of the schedule would probably be heard of: its engine has a task, or a worker with an agent.
 func anyWorkerReports(tx store.Reader, s *schedule.Schedule) (reports bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM tasks WHERE project_no = ?1 AND engine = ?2)
-		OR EXISTS (SELECT 1 FROM workers WHERE project_no = ?1 AND engine = ?2 AND offline_since IS NULL AND slot_no IS NOT NULL)`,
+		OR EXISTS (SELECT 1 FROM workers WHERE project_no = ?1 AND engine = ?2 AND offline_since IS NULL AND (slot_no IS NOT NULL OR by_stream))`,
 		s.ProjectNo, s.Engine).Scan(&reports)
 	return reports, err
 }

@@ -41,11 +41,11 @@ func TestExplainNamesARetryWithChangedArguments(t *testing.T) {
 			if c.overridden {
 				r.exec(`UPDATE commands SET payload = json_set(payload, '$.override_args', json('[1]'), '$.override_kwargs', json('{}'))`)
 			}
-			r.expectSays(r.explain("old"), "keep_arguments", false)
+			r.expectSays(r.explain("old"), "signalbox_celery", false)
 			receive("new", c.retry)
 			r.expectSays(r.explain("old"), "Its retry celery:new got different arguments", c.want)
 			r.expectSays(r.explain("new"), "It is a retry of celery:old, but got different arguments", c.want)
-			r.expectSays(r.explain("new"), "keep_arguments", c.want)
+			r.expectSays(r.explain("new"), "signalbox_celery", c.want)
 		})
 	}
 }

@@ -42,15 +42,13 @@ func (w *Worker) Advice() (advice []Advice) {
 
 	add(slices.Contains(accepted, "pickle") || slices.Contains(accepted, "application/x-python-serialize"), "pickle", "accept_content",
 		"The worker accepts pickle, so anyone who can write to the broker can run code on it. Accept only json.")
-	if report.ForkUnsafe {
-		advice = append(advice, Advice{Code: "fork_unsafe", Setting: "worker_init", Snippet: ForkSafeRecipe,
-			Text: "A new pool process can hang on a connection or lock of the agent, which stalls the worker. Task, memory and time limits " +
-				"and autoscaling all start new processes. Add the lines below to the module that imports z4j_celery, and restart the worker."})
-	}
-	if w.Report != nil && !report.KeepsArguments {
-		advice = append(advice, Advice{Code: "changed_arguments", Setting: "task_failure", Snippet: KeepArgumentsRecipe,
-			Text: "With result_extended, a task that changes a list or dict argument and then fails is retried with the changed value. " +
-				"Add the lines below to the module that imports z4j_celery, and restart the worker."})
+	add(report.ForkUnsafe, "fork_unsafe", "worker_init",
+		"A new pool process can hang on a connection or lock of the agent, which stalls the worker. Task, memory and time limits "+
+			"and autoscaling all start new processes. Importing signalbox_celery prevents that.")
+	if w.Report != nil && !report.HasModule {
+		advice = append(advice, Advice{Code: "no_module", Setting: "signalbox_celery", Snippet: "import signalbox_celery",
+			Text: "Without this module, failed tasks cannot be retried exactly, and the agent reports hidden arguments. Save it with " +
+				"`signalbox workers module > signalbox_celery.py`, add the line below to your Celery app, and restart the worker."})
 	}
 	add(off("task_acks_late"), "early_ack", "task_acks_late",
 		"Tasks are acknowledged before they run, so a running task is lost when the worker dies. Turn this on for tasks that can safely run twice.")
@@ -68,6 +66,9 @@ func (w *Worker) Advice() (advice []Advice) {
 		"The worker reserves more tasks than it can run, and they wait behind long ones while other workers are idle. Set this to 1 if tasks run long.")
 	return advice
 }
+
+// AddTheModule ends a sentence about something that signalbox_celery prevents.
+const AddTheModule = "import signalbox_celery in your Celery app; `signalbox workers module` prints it"
 
 // EventsOffAdvice goes with a worker whose heartbeats count tasks of which no event comes.
 const EventsOffAdvice = "its tasks are not shown; start it with -E, or set worker_send_task_events = True"

@@ -62,29 +62,7 @@ func (d *eventDecoder) sealArguments(ev *ingestEvent, data rawjson.Value) {
 	ev.task.Sealed = d.arguments.Seal(d.peer.ProjectID, shown, reported)
 }
 
-// KeepArgumentsRecipe is part of every recipe with result_extended. Celery's agent takes a retry's arguments from the result backend,
-// which is written after the task has had the chance to change them.
-const KeepArgumentsRecipe = `import re
-from copy import deepcopy
-from celery.signals import task_failure, task_prerun, worker_init
-
-@task_prerun.connect
-def keep_arguments(task, args, kwargs, **_):
-    task.request.original = deepcopy((args, kwargs))
-
-@task_failure.connect
-def store_arguments(sender, task_id, exception, einfo, **_):  # or a retry gets the arguments as the task changed them
-    request = sender.request
-    if request.get("original") and request.original != (request.args, request.kwargs):
-        request.args, request.kwargs = request.original
-        sender.backend.store_result(task_id, exception, "FAILURE", einfo.traceback, request)
-
-@worker_init.connect
-def report_kept_arguments(sender, **_):  # or Signalbox warns before each such retry
-    stats = sender.stats
-    sender.stats = lambda: {**stats(), "keeps_arguments": True}`
-
-// NoteKeptArguments dates the worker's use of KeepArgumentsRecipe, because tasks that failed earlier do not benefit. last may be nil.
+// NoteKeptArguments dates the worker's keeping of arguments, because tasks that failed earlier do not benefit. last may be nil.
 func (r *WorkerReport) NoteKeptArguments(last *WorkerReport, now time.Time) {
 	switch {
 	case !r.KeepsArguments:
@@ -97,7 +75,7 @@ func (r *WorkerReport) NoteKeptArguments(last *WorkerReport, now time.Time) {
 
 // ChangedArgumentsAdvice follows the news that a retry got different arguments.
 const ChangedArgumentsAdvice = "The likely cause: the task changed its arguments before Celery stored them. " +
-	"Check what the retry did, and add keep_arguments from `signalbox workers show WORKER` to your Celery app."
+	"Check what the retry did, and " + AddTheModule + "."
 
 // changedArguments has sentences about the retries, to or from t, for which hasChangedArguments holds.
 func changedArguments(tx store.Reader, projectNo int64, t *Task) (sentences []string, err error) {

@@ -1,7 +1,6 @@
 package task
 
 import (
-	"bytes"
 	"crypto/rand"
 	"crypto/sha1"
 	"time"
@@ -11,6 +10,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/argument"
+	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/date"
 	"signalbox/appliance/kit/rawjson"
@@ -95,13 +95,15 @@ type ingestEvent struct {
 	report *FailureReport // that it was made from
 	own    string         // the worker whose connection brought it, where that is needed and known
 
-	startArgs, startKwargs []byte // as JSON: pools without child processes repeat the arguments when a task starts
+	printedArgs, printedKwargs []byte // see Task
+	hasUncheckedValues         bool   // arguments from Celery's agent that the sender may have hidden
 
-	fromStream    bool // of Celery's own events
-	ofCeleryRetry bool // one of those that sends or receives a later attempt
-	wasStale      bool // it had the time of the attempt before, which shows that it is of the same job
-	sighting      sighting
-	verdict       verdict
+	fromStream     bool // of Celery's own events
+	nameMayBeLabel bool // Celery's task-received has a shadow name in place of the registered one
+	isLaterAttempt bool // as far as Celery's event says
+	wasStale       bool // it had the time of the attempt before, which shows that it is of the same job
+	sighting       sighting
+	verdict        verdict
 }
 
 // eventDecoder turns the events of one peer into rows. It is used by one goroutine; it holds scratch memory.
@@ -278,9 +280,9 @@ func (ev *ingestEvent) read(data rawjson.Value) {
 	ev.task = readTaskEvent(ev.Kind, ev.TaskID, ev.at, data)
 	ev.queue = rowName(data.Get("queue"))
 	ev.wrk = rowName(data.Get("worker"))
-	if ev.Kind == kindStarted && data.Get("kwargs").Kind() != rawjson.Missing {
-		ev.startArgs = bytes.Clone(data.Get("args").Raw())
-		ev.startKwargs = bytes.Clone(data.Get("kwargs").Raw())
+	if ev.Engine == engine.Celery && (hasValues(data.Get("args").Raw()) || hasValues(data.Get("kwargs").Raw())) {
+		isChecked, _ := data.Get("arguments_checked").Bool()
+		ev.hasUncheckedValues = !isChecked
 	}
 }
 

@@ -3,8 +3,6 @@ package task_test
 import (
 	"encoding/json"
 	"fmt"
-	"os"
-	"strings"
 	"testing"
 
 	"signalbox/appliance/agent/task"
@@ -61,23 +59,6 @@ func TestNoteForks(t *testing.T) {
 		report.NoteForks(&task.WorkerReport{PID: 1, Uptime: 60, Processes: []int64{2}, HasForked: c.before})
 		if report.HasForked != c.want {
 			t.Errorf("%s: %v", name, report.HasForked)
-		}
-	}
-}
-
-func TestEveryCeleryRecipeIsForkSafe(t *testing.T) {
-	_, handler, _ := strings.Cut(task.ForkSafeRecipe, "@")
-	unquote := strings.NewReplacer(`\n`, "\n", `\"`, `"`)
-	for file, recipes := range map[string]int{
-		"docs/agents.md": 2, "docs/task-queues.md": 0, "deploy/compose/worker/tasks.py": 1, "deploy/first-task.sh": 1,
-		"transport/console/agents_example.sh": 1, "transport/console/view/agent-setup.html": 2, "transport/console/view/tasks.html": 1,
-	} {
-		text := unquote.Replace(string(testkit.Must(os.ReadFile("../../../" + file))))
-		if n := strings.Count(text, "import nullcontext"); n != recipes {
-			t.Errorf("%s imports nullcontext %d times, want %d", file, n, recipes)
-		}
-		if n := strings.Count(text, handler); n != recipes || strings.Count(text, "import z4j_celery") > n {
-			t.Errorf("%s has fork_safely %d times, want it in each of its %d recipes", file, n, recipes)
 		}
 	}
 }

@@ -30,10 +30,11 @@ type WorkerReport struct {
 	RateLimited []string `json:"rate_limited,omitempty"` // of Tasks
 	HeardAt     int64    `json:"heard_at,omitempty"`     // when it first arrived, in microseconds
 
-	ForkUnsafe bool `json:"fork_unsafe,omitempty"` // a prefork pool without ForkSafeRecipe
+	ForkUnsafe bool `json:"fork_unsafe,omitempty"` // a prefork pool without the module's fix
 	HasForked  bool `json:"has_forked,omitempty"`  // a worker of this name has started a pool process while it ran
 
-	KeepsArguments      bool  `json:"keeps_arguments,omitempty"`       // it runs KeepArgumentsRecipe
+	HasModule           bool  `json:"has_module,omitempty"`            // it has imported signalbox_celery
+	KeepsArguments      bool  `json:"keeps_arguments,omitempty"`       // its result backend gets them as they were sent
 	KeepsArgumentsSince int64 `json:"keeps_arguments_since,omitempty"` // the start of the first of this name that did, in microseconds
 
 	// What is in effect, which differs from the configuration where the command line overrides it.
@@ -67,6 +68,7 @@ func readWorkerReport(details rawjson.Value) *WorkerReport {
 		}
 	}
 	r.ForkUnsafe = r.Pool == "prefork" && lacksForkSafety(stats)
+	r.HasModule = !stats.Get("signalbox_celery").IsAbsent()
 	r.KeepsArguments, _ = stats.Get("keeps_arguments").Bool()
 	if processes := pool.Get("processes"); processes.Len() <= maxReportList {
 		for _, v := range processes.Each() {

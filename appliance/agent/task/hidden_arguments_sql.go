@@ -3,58 +3,24 @@ package task
 import (
 	"encoding/json"
 	"fmt"
-	"time"
 
 	"signalbox/appliance/agent/task/eventblock"
 	"signalbox/store"
 )
 
-// storedArguments returns zero for a task that has been deleted.
-func storedArguments(tx store.Reader, taskNo int64) (r argumentsRow, err error) {
-	err = tx.QueryRow(`SELECT args, kwargs, argument_facts FROM tasks WHERE task_no = ?`, taskNo).Scan(&r.args, &r.kwargs, &r.facts)
-	return r, store.NoRowIsZero(err)
-}
-
-// earliestAgentReport returns zeros if the task's receipts are packed, or have no values of an agent.
-func earliestAgentReport(tx store.Reader, taskNo int64) (args, kwargs []byte, at time.Time, err error) {
-	err = tx.QueryRow(`SELECT iif(json_type(payload, '$.args') = 'array', payload -> 'args', NULL),
-iif(json_type(payload, '$.kwargs') = 'object', payload -> 'kwargs', NULL), occurred_at
-FROM events INDEXED BY events_of_task WHERE task_no = ? AND kind = 'task.received'
-AND iif(json_valid(payload, 2), json_type(payload, '$.args') = 'array' OR json_type(payload, '$.kwargs') = 'object', 0)
-ORDER BY occurred_at, event_no LIMIT 1`, taskNo).Scan(&args, &kwargs, &at)
-	return args, kwargs, at, store.NoRowIsZero(err)
-}
-
-// storeArgumentFacts writes those that have changed. Most tasks of a transaction have the same.
-func storeArgumentFacts(tx *store.Tx, rows []*taskRow) error {
-	changed := map[argumentFacts][]int64{}
-	for _, row := range rows {
-		if row.facts != row.storedFacts {
-			changed[row.facts] = append(changed[row.facts], row.task.No)
-		}
-	}
-	for facts, taskNos := range changed {
-		list, err := json.Marshal(taskNos)
-		if err != nil {
-			return err
-		}
-		_, err = tx.Exec(`UPDATE tasks SET argument_facts = ? WHERE task_no IN (SELECT value FROM json_each(?))`, int64(facts), string(list))
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+// hasEventStream reports whether the project reads Celery's events, or will once its broker is back.
+func hasEventStream(tx store.Reader, projectNo int64) (has bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM brokers WHERE project_no = ?1 AND events)
+OR EXISTS (SELECT 1 FROM event_streams WHERE project_no = ?1 AND state <> 'off')`, projectNo).Scan(&has)
+	return has, err
 }
 
 // reportKind is a condition in SQL on a JSON document and a path in it. The type of the value tells the sources of arguments apart.
 type reportKind string
 
 const (
-	agentsValues reportKind = `json_type(%[1]s, %[2]s) IN ('array', 'object')`
-	celerysText  reportKind = `json_type(%[1]s, %[2]s) = 'text'`
-	anyReport    reportKind = `json_type(%[1]s, %[2]s) IN ('array', 'object', 'text')`
-	textOfRetry             = celerysText + ` AND %[1]s ->> 'retries' > 0`
-	anyValues               = anyReport + ` AND %[1]s -> %[2]s NOT IN ('[]', '{}', '"()"', '"[]"', '"{}"')`
+	celerysText reportKind = `json_type(%[1]s, %[2]s) = 'text'`
+	anyReport   reportKind = `json_type(%[1]s, %[2]s) IN ('array', 'object', 'text')`
 )
 
 func (k reportKind) at(document, path string) string { return fmt.Sprintf(string(k), document, path) }

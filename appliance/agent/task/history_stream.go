@@ -1,7 +1,6 @@
 package task
 
 import (
-	"math"
 	"time"
 )
 
@@ -79,26 +78,9 @@ func (s *step) agentReport() *report {
 	return nil
 }
 
-// hasAgentReceipt reports whether an agent has told the task's arguments, which are better than the stream's.
+// hasAgentReceipt reports whether an agent has reported the task, whose name and arguments are better than the stream's.
 func (h *history) hasAgentReceipt() bool {
 	return h.last(func(s *step) bool { return s.kind == stepReceived && s.agentReport() != nil }) != nil
-}
-
-// firstReceipts returns the earliest times at which an agent and the stream have the task received; math.MaxInt64 for none.
-func (h *history) firstReceipts() (byAgent, byStream int64) {
-	byAgent, byStream = math.MaxInt64, math.MaxInt64
-	for _, s := range h.steps {
-		for _, r := range s.reports {
-			switch {
-			case s.kind != stepReceived:
-			case r.process == streamReporter:
-				byStream = min(byStream, r.at)
-			default:
-				byAgent = min(byAgent, r.at)
-			}
-		}
-	}
-	return byAgent, byStream
 }
 
 // streamHeardLastReceipt reports whether the task waits for an attempt of which Celery's events have told.

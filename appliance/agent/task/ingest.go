@@ -123,7 +123,7 @@ func (w *ingest) storeEvents() error {
 	if err := w.loadTasks(events); err != nil {
 		return err
 	}
-	if err := w.hideRetryArguments(events); err != nil {
+	if err := w.withholdUnchecked(events); err != nil {
 		return err
 	}
 	if err := w.revokeAborted(events); err != nil {
@@ -181,7 +181,6 @@ func (w *ingest) event(ev *ingestEvent, row *taskRow) {
 		w.list(row, ev)
 	}
 	if row != nil && ev.known {
-		row.noteArguments(ev)
 		w.project(row, ev)
 	}
 	if ev.No != 0 {

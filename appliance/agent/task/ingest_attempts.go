@@ -106,8 +106,8 @@ func (row *taskRow) retryBefore(start *ingestEvent) *ingestEvent {
 }
 
 func (w *ingest) advance(row *taskRow, ev *ingestEvent) {
-	if ev.fromStream && row.history().hasAgentReceipt() {
-		ev.task.Args, ev.task.Kwargs = nil, nil
+	if ev.fromStream {
+		row.yieldToBetterReports(ev)
 	}
 	ev.sighting.stored, ev.task.Order = ev.No != 0, ByTime
 	ev.verdict = verdict{happened: true, tallied: true}
@@ -134,8 +134,26 @@ func (w *ingest) advance(row *taskRow, ev *ingestEvent) {
 		row.set |= set
 	}
 	// Also by a copy: a task that expires has no receipt, and only one report of its end has its name.
-	if t := &row.task; isTaskName(ev.task.Name, t.TaskID) && !isTaskName(t.Name, t.TaskID) {
+	// A registered name in Celery's events replaces a label.
+	t := &row.task
+	if isTaskName(ev.task.Name, t.TaskID) && (!isTaskName(t.Name, t.TaskID) || ev.fromStream && !ev.nameMayBeLabel && t.Name != ev.task.Name) {
 		t.Name, row.set = ev.task.Name, row.set|FieldReceived|FieldHistory
+	}
+}
+
+// yieldToBetterReports keeps one of Celery's events from replacing an agent's arguments, or a registered name by a label.
+func (row *taskRow) yieldToBetterReports(ev *ingestEvent) {
+	h, t := row.history(), &row.task
+	if h.hasAgentReceipt() && (ev.task.Args != nil || ev.task.Kwargs != nil) {
+		ev.printedArgs, ev.printedKwargs, ev.task.Args, ev.task.Kwargs = ev.task.Args, ev.task.Kwargs, nil, nil
+	}
+	if ev.printedArgs != nil || ev.printedKwargs != nil {
+		t.printedArgs, t.printedKwargs, row.set = ev.printedArgs, ev.printedKwargs, row.set|FieldReceived
+	}
+	// A second receipt of a first attempt can be of another task, because replace() keeps the id.
+	isNewTask := !ev.isLaterAttempt && t.ReceivedAt != nil && !h.hasAgentReceipt()
+	if ev.nameMayBeLabel && isTaskName(t.Name, t.TaskID) && !isNewTask {
+		ev.task.Name = ""
 	}
 }
 

@@ -1,6 +1,7 @@
 package task
 
 import (
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -59,7 +60,8 @@ func (w *ingest) tellLateNames() error {
 	var again []FailedTask
 	for _, row := range w.order {
 		was, now, id := &row.stored, row.head(), row.task.TaskID
-		learned := !isTaskName(was.Name, id) && isTaskName(now.Name, id) || was.Queue == "" && now.Queue != ""
+		hadLabel := was.Name != now.Name && slices.ContainsFunc(row.events, func(ev *ingestEvent) bool { return ev.verdict.joined })
+		learned := (hadLabel || !isTaskName(was.Name, id)) && isTaskName(now.Name, id) || was.Queue == "" && now.Queue != ""
 		if was.State != Failure || !learned || w.r.namedLate == nil {
 			continue
 		}

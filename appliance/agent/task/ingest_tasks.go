@@ -73,8 +73,6 @@ type taskRow struct {
 	log      *history         // nil: not decoded yet
 	labeled  []labeledAttempt // counted earlier, and named by this transaction
 	presumed []workerEnd      // changes to workers' counters for ends that named no worker
-
-	taskArguments
 }
 
 func (row *taskRow) history() *history {
@@ -172,9 +170,6 @@ func (w *ingest) takeTaskNo() (int64, error) {
 func (w *ingest) flushTasks() error {
 	var fresh []*Task
 	for _, row := range w.order {
-		if err := w.completeArguments(row); err != nil {
-			return err
-		}
 		if err := w.updateStored(row); err != nil {
 			return err
 		}
@@ -202,7 +197,7 @@ func (w *ingest) flushTasks() error {
 	if err := w.markRepeats(); err != nil {
 		return err
 	}
-	if err := w.hideArguments(); err != nil { // after count, which stores an agent's copy of an event
+	if err := w.hideRebuiltRetries(); err != nil { // after count, which stores an agent's copy of an event
 		return err
 	}
 	// A command's result may change a task row: what comes after it reads again.
@@ -249,7 +244,7 @@ func (w *ingest) startOver(row *taskRow) error {
 		return err
 	}
 	events, no := row.events, row.task.No
-	*row = taskRow{task: Task{No: no, Engine: row.task.Engine, TaskID: row.task.TaskID}, taskArguments: row.taskArguments}
+	*row = taskRow{task: Task{No: no, Engine: row.task.Engine, TaskID: row.task.TaskID}}
 	switch {
 	case h.No == 0:
 		// Events that the log had already belong to the deleted task.

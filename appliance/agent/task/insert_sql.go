@@ -89,7 +89,8 @@ func insertTasks(tx *store.Tx, projectNo int64, tasks []*Task) error {
 	now := tx.Now().UnixMicro()
 	return store.ExecMany(tx, sqlInsertTasks, []any{projectNo, now, now}, tasks, func(args []any, t *Task) []any {
 		return append(args, t.No, t.ID[:], t.Engine, t.TaskID, t.Name, t.Queue, t.State, t.Priority,
-			taskJSON(t.Args), taskJSON(t.Kwargs), taskJSON(t.Result), t.Exception, t.Traceback, int64(t.RetryCount), store.TimeOrNull(t.ETA),
+			cmp.Or(taskJSON(t.Args), taskJSON(t.printedArgs)), cmp.Or(taskJSON(t.Kwargs), taskJSON(t.printedKwargs)),
+			taskJSON(t.Result), t.Exception, t.Traceback, int64(t.RetryCount), store.TimeOrNull(t.ETA),
 			store.TimeOrNull(t.ReceivedAt), store.TimeOrNull(t.StartedAt), store.TimeOrNull(t.FinishedAt), t.RuntimeMS, t.WorkerName,
 			t.ParentTaskID, t.RootTaskID, t.PriorityReported, cmp.Or(string(t.Tags), "[]"), t.history, store.TimeOrNull(t.ExpiresAt),
 			store.BytesOrNull(t.Sealed))

@@ -329,7 +329,7 @@ func TestAdvice(t *testing.T) {
 	const safe = `"task_acks_late":true,"task_reject_on_worker_lost":true,"task_time_limit":60`
 	for name, c := range map[string]struct{ conf, pool, want string }{
 		"nothing reported": {``, ``, ""},
-		"an old recipe":    {``, ``, "changed_arguments"},
+		"no module":        {``, ``, "no_module"},
 		"defaults":         {`"task_acks_late":false,"task_time_limit":null,"accept_content":["json"]`, ``, "early_ack no_time_limit"},
 		"safe":             {safe, `"max-concurrency":8`, ""},
 		"--time-limit":     {`"task_time_limit":null`, `"timeouts":[0,30]`, ""},
@@ -346,7 +346,7 @@ func TestAdvice(t *testing.T) {
 				return err
 			}
 			g.start(1).reports(fmt.Sprintf(`{"w":{"active":[],"registered":[],"conf":{%s},"stats":{"uptime":1,"prefetch_count":8,`+
-				`"keeps_arguments":%t,"pool":{%s}}}}`, c.conf, c.want != "changed_arguments", c.pool))
+				`"signalbox_celery":%s,"pool":{%s}}}}`, c.conf, map[bool]string{false: `"1.0"`, true: "null"}[c.want == "no_module"], c.pool))
 			listed := must[[]task.Worker](t)(g.records.ListWorkers(t.Context(), 1, task.FleetQuery{Limit: 1}))
 			w := must[task.Worker](t)(g.records.GetWorker(t.Context(), 1, listed[0].ID))
 			var codes []string

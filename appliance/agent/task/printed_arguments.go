@@ -78,17 +78,7 @@ func (t RetryTarget) RecordedArguments(tx store.Reader) (Arguments, error) {
 		return reported, err
 	}
 	record, err := t.firstWithItsArguments(tx)
-	if err != nil {
-		return Arguments{}, err
-	}
-	printed := ReadPrintedArguments(record.Args, record.Kwargs)
-	if printed.Obstacle != nil {
-		return printed, nil
-	}
-	if isHidden, err := hidesArguments(tx, t.ProjectNo, &record); err != nil || isHidden {
-		return Arguments{Obstacle: errHidden}, err
-	}
-	return printed, nil
+	return ReadPrintedArguments(record.Args, record.Kwargs), err
 }
 
 // firstWithItsArguments goes back through the retries that kept their arguments, because those show the text of their original
@@ -112,13 +102,4 @@ func (t RetryTarget) firstWithItsArguments(tx store.Reader) (Task, error) {
 		t.TaskID = made.TaskID
 	}
 	return Task{}, nil
-}
-
-// hidesArguments reports whether an agent has seen other values than the text has, in this task or in one of its name.
-func hidesArguments(tx store.Reader, projectNo int64, t *Task) (bool, error) {
-	stored, err := storedArguments(tx, t.No)
-	if err != nil || stored.facts&firstReportHidden != 0 {
-		return true, err
-	}
-	return isHidingName(tx, projectNo, t.Name)
 }

@@ -62,6 +62,8 @@ type Task struct {
 	Error     string // one line with class and message
 	ElapsedMS *int64 // RuntimeMS, or else from start to end
 
+	printedArgs, printedKwargs []byte // Celery's text, which is written only where an agent has given none
+
 	history []byte // encoded; only ingest sets it
 	Expired bool   // it was revoked because its time had passed
 	Running

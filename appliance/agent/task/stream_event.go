@@ -1,6 +1,7 @@
 package task
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 	"strconv"
@@ -37,7 +38,8 @@ func (s *Stream) decode(e *Heard) (ingestEvent, bool) {
 	defer doc.Release()
 	s.decoder.now = e.Arrived
 	ev, ok := s.decoder.decode(doc.Root())
-	ev.ofCeleryRetry = e.Retries > 0 && (e.Type == celeryevent.TaskSent || e.Type == celeryevent.TaskReceived)
+	ev.nameMayBeLabel = e.Type == celeryevent.TaskReceived && e.RegisteredName == ""
+	ev.isLaterAttempt = e.Retries > 0
 	return ev, ok
 }
 
@@ -48,15 +50,21 @@ func (s *Stream) dataOf(e *celeryevent.Event) []byte {
 	if e.Type != celeryevent.TaskSent {
 		data.text("worker", short(e.Hostname))
 	}
+	name := e.RegisteredName
+	if e.Type == celeryevent.TaskSent || e.Type == celeryevent.TaskReceived {
+		name = cmp.Or(name, e.Name)
+	}
+	data.text("task_name", short(name))
 	if e.NonStringID {
 		data.raw("non_string_id", "true")
 	}
 	switch e.Type {
 	case celeryevent.TaskSent, celeryevent.TaskReceived:
-		data.text("task_name", short(e.Name))
 		data.text("queue", short(e.Queue))
-		data.text("args", repr(e.Args))
-		data.text("kwargs", repr(e.Kwargs))
+		if e.Retries == 0 { // Celery's own retries lose argsrepr and kwargsrepr
+			data.text("args", repr(e.Args))
+			data.text("kwargs", repr(e.Kwargs))
+		}
 		data.text("parent_task_id", short(e.ParentID))
 		data.text("root_task_id", short(e.RootID))
 		data.text("eta", short(e.ETA))

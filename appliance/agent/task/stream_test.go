@@ -156,7 +156,7 @@ func TestStreamAndAgentCompleteEachOther(t *testing.T) {
 			l.hear(taskEvent("started", "t", "w"))
 			l.hear(failure)
 		}, func() {
-			f.send(p, []string{event("task.received", "t", 0, `{"task_name":"job","queue":"mail","args":[7],"kwargs":{"card":"[REDACTED]"}}`),
+			f.send(p, []string{event("task.received", "t", 0, `{"task_name":"job","queue":"mail","args":[7],"kwargs":{"card":"[REDACTED]"},"arguments_checked":true}`),
 				event("task.started", "t", 0, `{"worker":"w"}`),
 				event("task.failed", "t", 0, `{"worker":"w","exception":"KeyError","traceback":"[REDACTED]"}`)})
 		}}

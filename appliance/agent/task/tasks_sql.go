@@ -57,11 +57,12 @@ type taskColumn struct {
 
 var taskColumns = []taskColumn{
 	{FieldState, "state = ?", func(t *Task, a []any) []any { return append(a, t.State) }},
-	{FieldReceived, `received_at = ?, args = coalesce(?, args), kwargs = coalesce(?, kwargs), tags = coalesce(?, tags),
+	{FieldReceived, `received_at = ?, args = coalesce(?, args, ?), kwargs = coalesce(?, kwargs, ?), tags = coalesce(?, tags),
 queue = coalesce(?, queue), name = ?, parent_task_id = coalesce(?, parent_task_id), root_task_id = coalesce(?, root_task_id),
 eta = coalesce(?, eta), expires_at = coalesce(?, expires_at), sealed = iif(?, ?, sealed)`,
 		func(t *Task, a []any) []any {
-			return append(a, store.TimeOrNull(t.ReceivedAt), taskJSON(t.Args), taskJSON(t.Kwargs), taskJSON(t.Tags), t.Queue, t.Name,
+			return append(a, store.TimeOrNull(t.ReceivedAt), taskJSON(t.Args), taskJSON(t.printedArgs), taskJSON(t.Kwargs),
+				taskJSON(t.printedKwargs), taskJSON(t.Tags), t.Queue, t.Name,
 				t.ParentTaskID, t.RootTaskID, store.TimeOrNull(t.ETA), store.TimeOrNull(t.ExpiresAt),
 				t.Args != nil || t.Kwargs != nil, store.BytesOrNull(t.Sealed))
 		}},

@@ -125,7 +125,7 @@ func recentWorkers(tx store.Reader, projectNo int64) ([]Worker, error) {
 		sqlWorkerSelect+` AND w.offline_since > ?2 ORDER BY 3, 4`, projectNo, tx.Now().Add(-outageShown))
 }
 
-// WorkersAtForkRisk lists the recent workers that their reports show to fork without ForkSafeRecipe.
+// WorkersAtForkRisk lists the recent workers that their reports show to fork without signalbox_celery.
 func WorkersAtForkRisk(tx store.Reader, projectNo int64) ([]Worker, error) {
 	const forking = sqlWorkerSelect + ` AND w.report ->> 'fork_unsafe' AND (w.report ->> 'churns' OR w.report ->> 'has_forked')`
 	return store.All(tx, scanWorker, forking+` AND w.offline_since IS NULL UNION ALL `+

@@ -44,6 +44,7 @@ redis() {
 celery_worker() {
   redis
   cp "$GUIDES/tasks.py" .
+  signalbox workers module >signalbox_celery.py
   signalbox agents create web-1 --out web-1.env || return
   # shellcheck source=/dev/null
   (. ./web-1.env && exec celery -A tasks worker -n web@vm --concurrency 1 --without-mingle --loglevel INFO) >"$TMPDIR/worker.log" 2>&1 &

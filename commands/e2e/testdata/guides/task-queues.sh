@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 redis
-grep -v z4j_celery "$GUIDES/tasks.py" >tasks.py # the reader's application has no agent
+grep -v signalbox_celery "$GUIDES/tasks.py" >tasks.py # the reader's application has no agent
 celery -A tasks worker -E -n web@vm --concurrency 1 --without-mingle --loglevel INFO >"$TMPDIR/worker.log" 2>&1 &
 await_output 'web@vm ready' cat "$TMPDIR/worker.log"
 

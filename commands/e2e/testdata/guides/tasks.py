@@ -1,6 +1,6 @@
 """The Celery application of the guides that take a running worker as given."""
 
-import z4j_celery  # noqa: F401
+import signalbox_celery  # noqa: F401
 from celery import Celery
 
 app = Celery("tasks", broker="redis://127.0.0.1:6379/0", backend="redis://127.0.0.1:6379/1")

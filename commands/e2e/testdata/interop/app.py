@@ -1,4 +1,4 @@
-"""The Celery application of the interop tests; importing z4j_celery is all that its worker does to get an agent.
+"""The Celery application of the interop tests; importing signalbox_celery is all that its worker does to get an agent.
 
 INTEROP_REDIS is broker and result backend. Every execution appends one line to INTEROP_RAN, so that a test knows what ran
 without asking either side.
@@ -8,17 +8,13 @@ import gc
 import json
 import logging
 import os
-import re
 import time
-from contextlib import nullcontext
-from copy import deepcopy
 
 gc.set_threshold(100_000)  # or a fifth of each worker's start goes into collecting among imports, which leave no garbage
 
-import z4j_celery  # noqa: F401  starts the agent once a worker is ready
+import signalbox_celery  # noqa: F401  starts the agent once a worker is ready
 from celery import Celery
 from celery.exceptions import Ignore
-from celery.signals import task_failure, task_prerun, worker_init
 from celery.worker.control import control_command
 from z4j_celery.engine import CeleryEngineAdapter
 
@@ -35,43 +31,6 @@ if os.environ.get("INTEROP_EXTENDED"):
     app.conf.result_extended = True  # keeps the arguments of a task, so that it can be run again without being told them
 # The agent tells of the first of equal failures only, unless it is asked for more.
 logging.getLogger("z4j").setLevel(logging.DEBUG)
-
-
-@worker_init.connect
-def fork_safely(sender, **_):  # or new pool processes can hang on a connection or lock of the agent
-    sender.app.pool.collect_resource = lambda *_: None
-    sender.app.amqp._event_dispatcher.mutex = nullcontext()
-    stats = sender.stats
-    sender.stats = lambda: {**stats(), "fork_safe": True}  # shows Signalbox that this has run
-
-
-@task_prerun.connect
-def keep_arguments(task, args, kwargs, **_):
-    task.request.original = deepcopy((args, kwargs))
-
-
-@task_failure.connect
-def store_arguments(sender, task_id, exception, einfo, **_):  # or a retry gets the arguments as the task changed them
-    request = sender.request
-    if request.get("original") and request.original != (request.args, request.kwargs):
-        request.args, request.kwargs = request.original
-        sender.backend.store_result(task_id, exception, "FAILURE", einfo.traceback, request)
-
-
-@task_failure.connect
-def mark_steps(sender, einfo, **_):  # or the first step of a chain or chord looks like any other task
-    # Masks lines with an email address, or the agent masks the whole traceback, including the note.
-    text, masked = re.subn(r"(?m)^([\w.]+: )?.*@[\w.-]+\.[A-Za-z]{2}.*", r"\1[REDACTED]", einfo.traceback)
-    if sender.request.chain or sender.request.chord or sender.request.callbacks:
-        einfo.traceback = text.replace("\n", "\n  (later steps did not run)\n", 1)
-    elif sender.request.parent_id or sender.request.errbacks or (masked and sender.request.id):
-        einfo.traceback = text.replace("\n", "\n  (no steps follow)\n", 1)
-
-
-@worker_init.connect
-def report_kept_arguments(sender, **_):  # or Signalbox warns before each such retry
-    stats = sender.stats
-    sender.stats = lambda: {**stats(), "keeps_arguments": True}
 
 
 def get_health(self, get_health=CeleryEngineAdapter.get_health):
