@@ -205,7 +205,7 @@ trials: emulate
 bench:
 	GOBIN=$(CURDIR)/bin $(GO) install $(NATS_SERVER)
 	SIGNALBOX_NATS_SERVER=$(CURDIR)/bin/nats-server $(GO) test -run '^$$' -bench . -benchtime $(BENCHTIME) -benchmem ./...
-	$(GO) test -tags interop -run '^$$' -bench 'ConsoleInBrowser|JobInALibrary|BesideFlower|BesideRsync|BackupBesidePeers|BackupMemory' -benchtime 1x -timeout 0 ./commands/e2e
+	$(GO) test -tags interop -run '^$$' -bench 'CeleryModule|ConsoleInBrowser|JobInALibrary|BesideFlower|BesideRsync|BackupBesidePeers|BackupMemory' -benchtime 1x -timeout 0 ./commands/e2e
 
 ## screenshots: every page of the console with sample data, into dist/screenshots; needs chromium, Node.js 26 and npm.
 ## Fewer: PAGES='^tasks|now' (names of pictures) or PAGES='/rooms /search?q=mail' (paths), WIDTHS='390 1280', SCHEMES=dark.

@@ -53,6 +53,7 @@ BROKER_TIMEOUT = 5.0
 BEAT_BACKLOG = 10  # beat adds nothing to a longer queue, so it cannot fill one that nobody reads
 BEAT_CHECK_SECONDS = 60
 BEAT_REPEAT_SECONDS = 3600
+MASK = "[REDACTED]"
 RETRY_HEADER = "signalbox_retry"
 
 Report = dict[str, Any]
@@ -558,6 +559,7 @@ def as_lists(text: str) -> str:
 def hide_from_agent(app: Any) -> None:
     """Replaces hidden arguments in the two events of the agent that have arguments, and marks those events as checked."""
     from z4j_celery.events import signals as agent
+    from z4j_celery.meta import get_meta
 
     received: deque[Any] = deque(maxlen=1)
 
@@ -565,8 +567,10 @@ def hide_from_agent(app: Any) -> None:
         def build_event(**fields: Any) -> Any:
             event, request = build(**fields), find_request(fields.get("task"))
             if request is not None and request.id == fields["task_id"]:
+                meta = get_meta(fields["task"])
+                has_own_masks = meta and (meta.keep_kwargs is not None or meta.redact_kwargs)  # which the text may lack
                 for part, text in hidden_arguments(app, request, fields.get("args"), fields.get("kwargs")).items():
-                    event.data[part] = fields["redaction"].scrub(text)
+                    event.data[part] = MASK if has_own_masks else fields["redaction"].scrub(text)
                 # A retry has lost argsrepr and kwargsrepr if a worker without this module sent it.
                 headers = getattr(request, "request_dict", None) or vars(request)
                 event.data["arguments_checked"] = not headers.get("retries") or RETRY_HEADER in headers
@@ -651,8 +655,8 @@ def describe_entry(app: Any, name: str, entry: Mapping[str, Any]) -> Report:
         "expression": expression,
         "timezone": str(timing.tz) if isinstance(timing, schedules.crontab) else "UTC",
         "queue": str(getattr(queue, "name", queue) or ""),
-        "args": shown(entry.get("args") or [], "argsrepr" in options, ["[REDACTED]"]),
-        "kwargs": shown(entry.get("kwargs") or {}, "kwargsrepr" in options, {"[REDACTED]": "[REDACTED]"}),
+        "args": shown(entry.get("args") or [], "argsrepr" in options, [MASK]),
+        "kwargs": shown(entry.get("kwargs") or {}, "kwargsrepr" in options, {MASK: MASK}),
         "is_enabled": True,
     }
 

@@ -54,3 +54,9 @@ func schedulesOfRevokedAgents(tx store.Reader) ([]int64, error) {
 	return store.Column[int64](tx, `SELECT s.schedule_no FROM schedules s JOIN agents a ON a.agent_no = s.reported_by
 		WHERE a.revoked_at IS NOT NULL`+LiveSchedule)
 }
+
+// namesReportedByOthers returns the names of the scheduler's schedules that another agent reports.
+func namesReportedByOthers(tx store.Reader, from agent.Peer, scheduler string) ([]string, error) {
+	return store.Column[string](tx, `SELECT s.name FROM schedules s WHERE s.project_no = ? AND s.scheduler = ? AND s.reported_by <> ?`+
+		LiveSchedule, from.ProjectNo, scheduler, from.AgentNo)
+}

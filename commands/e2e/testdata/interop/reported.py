@@ -17,6 +17,8 @@ from typing import Any
 
 from celery import Celery, chord, group
 from celery.exceptions import Ignore, Reject
+from celery.schedules import crontab
+from celery.worker.request import Request
 from kombu import Exchange, Queue
 
 RAN = Path(os.environ["INTEROP_RAN"])
@@ -37,6 +39,10 @@ app.conf.update(
     task_queues=[Queue("celery"), Queue("orders", routing_key="orders", max_priority=9), Queue("eu", Exchange("regions", "topic"), "eu.#")],
     task_routes={"routed": {"queue": "orders"}},
     worker_lost_wait=0.1,
+    beat_schedule={
+        "often": {"task": "plain", "schedule": 1.5, "args": ["succeed"]},
+        "nightly": {"task": "plain", "schedule": crontab(minute="*/15", hour="3,4"), "args": ["succeed"], "kwargs": {"password": "hunter2"}},
+    },
 )
 
 
@@ -66,6 +72,10 @@ def work(self: Any, how: str, *args: Any, **kwargs: Any) -> str:
             (request.headers or {}).get("trace", {})["span"] = "changed"
         case "hang":
             time.sleep(60)
+        case "wait":
+            while not RAN.with_suffix(".fixed").exists():
+                time.sleep(0.1)
+            return "done"
         case "die":
             os.kill(os.getpid(), signal.SIGKILL)
         case "requeue":
@@ -73,6 +83,12 @@ def work(self: Any, how: str, *args: Any, **kwargs: Any) -> str:
         case "ignore":
             raise Ignore
     raise ConnectionError("the gateway did not answer")
+
+
+class NotingRequest(Request):
+    def on_failure(self, *args: Any, **kwargs: Any) -> None:
+        super().on_failure(*args, **kwargs)
+        note("request", self.id + " request")
 
 
 def task(name: str, **options: object) -> Any:
@@ -83,7 +99,7 @@ plain = task("plain")
 routed = task("routed")
 retrying = task("retrying", autoretry_for=[ConnectionError], max_retries=2, default_retry_delay=0.2)
 late = task("late", acks_late=True, reject_on_worker_lost=True, acks_on_timeout=False)
-custom = task("custom", Request="reported_request:NotingRequest")
+custom = task("custom", Request="reported:NotingRequest")
 
 
 @app.task(name="finish", bind=True)
@@ -119,7 +135,7 @@ def send(case: str) -> None:
         "custom": lambda: alone(custom, "raise"),
         "unregistered": lambda: app.signature("missing", task_id=case),
         "large": lambda: alone(plain, "raise", "x" * (1 << 20)),
-        "topic": lambda: alone(plain, "raise", exchange="regions", routing_key="eu.de"),
+        "topic": lambda: alone(plain, "raise", queue="eu", routing_key="eu.de"),
         "routed": lambda: alone(routed, "raise", queue="celery"),
         "shadowed": lambda: alone(plain, "raise", shadow="nightly reports"),
         "hidden": lambda: alone(retrying, "raise", "hunter2", argsrepr="(<hidden>)"),
@@ -131,6 +147,7 @@ def send(case: str) -> None:
         "requeued": lambda: alone(late, "requeue once") | then,
         "requeued when killed": lambda: alone(late, "die once") | then,
         "requeued when late": lambda: alone(late, "hang once", time_limit=1) | then,
+        "slow": lambda: alone(plain, "wait", "hunter2", argsrepr="(<hidden>)", time_limit=50),
         "ignored": lambda: alone(plain, "ignore"),
     }[case]().apply_async()
 
