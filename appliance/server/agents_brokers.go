@@ -26,6 +26,9 @@ func (p *agents) buildBrokers(ctx context.Context) error {
 	p.brokers = broker.New(broker.Options{Store: p.db, Sealer: sealer, Audit: p.auditLog, Hub: p.hub, Clock: p.clock, Open: brokerread.Open,
 		Subscribe: brokerread.Subscribe, Router: p.router, Commands: p.commands,
 		OpenReports: brokerread.OpenReports, OpenPublisher: brokerread.OpenPublisher,
+		OnBeat: func(tx *store.Tx, server agent.Peer, report []byte) error {
+			return p.schedules.OnBeatReport(tx, server, report)
+		},
 		Grace: p.cfg.Agent.OfflineAlertGrace.Std(), OnDepths: p.onDepths, OnOutage: p.onBrokerOutage, Observer: p.metrics, Trouble: p.trouble,
 		Lazy: p.lazyLane()})
 	if err := p.brokers.Reseal(ctx); err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/agent/task"
@@ -141,6 +142,8 @@ type Options struct {
 	// OpenReports's context bounds only the connecting.
 	OpenReports   func(context.Context, Settings) (ReportQueue, error)
 	OpenPublisher func(Settings) Publisher
+	// OnBeat stores the schedule that the Python module has reported from beat.
+	OnBeat func(tx *store.Tx, server agent.Peer, report []byte) error
 	// Grace is how long an outage must last before it raises an alert.
 	Grace time.Duration
 	// OnDepths and OnOutage run in the transaction that stores their cause. OnOutage is called once for each outage.

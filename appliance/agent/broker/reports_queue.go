@@ -102,6 +102,7 @@ func (c *control) noteReportProblem(ctx context.Context, problem string) error {
 // storeReports returns after COMMIT. A report that cannot be read is counted as lost, so that it does not block those behind it.
 func (c *control) storeReports(ctx context.Context, texts [][]byte) error {
 	var failures []task.FailureReport
+	var beats [][]byte
 	lost := 0
 	for _, text := range texts {
 		r, err := celeryevent.ParseReport(text)
@@ -111,9 +112,16 @@ func (c *control) storeReports(ctx context.Context, texts [][]byte) error {
 			lost++
 		case r.Type == celeryevent.FailureReport:
 			failures = append(failures, c.seal(r))
+		case r.Type == celeryevent.BeatReport:
+			beats = append(beats, text)
 		}
 	}
 	return c.o.Router.StoreReports(ctx, c.peer, failures, func(tx *store.Tx, invalid int) error {
+		for _, text := range beats {
+			if err := c.o.OnBeat(tx, c.peer, text); err != nil {
+				return err
+			}
+		}
 		return countLostReports(tx, c.broker.ProjectNo, lost+invalid)
 	})
 }

@@ -24,7 +24,7 @@ func ListWatched(tx store.Reader) ([]Watched, error) {
 		w.Schedule = r.schedule()
 		return w, err
 	}, `SELECT `+scheduleColumns+`, NOT p.is_active OR s.reported_by IS NOT NULL AND (
-		EXISTS (SELECT 1 FROM agents a WHERE a.agent_no = s.reported_by AND a.revoked_at IS NOT NULL) OR
+		EXISTS (SELECT 1 FROM agents a WHERE a.agent_no = s.reported_by AND `+sqlReporterIsGone+`) OR
 		EXISTS (SELECT 1 FROM schedules o WHERE o.project_no = s.project_no AND o.scheduler = '`+Own+`' AND o.name = s.name
 			AND o.deleted_at IS NULL AND o.task_name = s.task_name))`+fromSchedules+`
 		WHERE s.is_enabled = 1 AND (s.scheduler <> '`+Own+`' OR s.due_at IS NOT NULL)`)

@@ -256,12 +256,12 @@ func findToChange(tx store.Reader, projectNo int64, id uuid.UUID) (Schedule, err
 func findToTrigger(tx store.Reader, projectNo int64, id uuid.UUID) (Schedule, error) {
 	row, err := find(tx, projectNo, id)
 	if err == nil && row.Reported() {
-		err = fault.New(fault.Conflict, "the schedule is read-only here: an agent reports it; to run its task now, "+
+		err = fault.New(fault.Conflict, "the schedule is read-only here: its application reports it; to run its task now, "+
 			"use `signalbox tasks run %s` with the schedule's arguments and queue", row.TaskName)
 	}
 	return row, err
 }
 
 func readOnly(row *Schedule) error {
-	return fault.New(fault.Conflict, "the schedule is read-only here: an agent reports it, so change it in %s", row.Scheduler)
+	return fault.New(fault.Conflict, "the schedule is read-only here: its application reports it, so change it in %s", row.Scheduler)
 }

@@ -50,9 +50,13 @@ func schedulesReportedAs(tx store.Reader, record *Schedule) ([]int64, error) {
 		AND (s.name = ? OR s.external_id = ?)`+LiveSchedule, record.ProjectNo, record.Scheduler, record.Name, record.ExternalID)
 }
 
+// sqlReporterIsGone is a condition on the agent a. The hidden agent counts as revoked, but takes beat's reports while it has control.
+const sqlReporterIsGone = `a.revoked_at IS NOT NULL
+	AND NOT (a.is_stream AND EXISTS (SELECT 1 FROM brokers b WHERE b.project_no = a.project_no AND b.control))`
+
 func schedulesOfRevokedAgents(tx store.Reader) ([]int64, error) {
 	return store.Column[int64](tx, `SELECT s.schedule_no FROM schedules s JOIN agents a ON a.agent_no = s.reported_by
-		WHERE a.revoked_at IS NOT NULL`+LiveSchedule)
+		WHERE `+sqlReporterIsGone+LiveSchedule)
 }
 
 // namesReportedByOthers returns the names of the scheduler's schedules that another agent reports.

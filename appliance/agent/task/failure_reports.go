@@ -92,7 +92,7 @@ func (h *history) failureOf(in *sighting) (found *step) {
 func (row *taskRow) describe(report *FailureReport) {
 	sent := report.sent
 	if row.history().last(func(s *step) bool { return s.kind == stepReceived }) != nil {
-		sent.Args, sent.Kwargs = nil, nil
+		row.task.printedArgs, row.task.printedKwargs, sent.Args, sent.Kwargs = sent.Args, sent.Kwargs, nil, nil
 	}
 	var set Fields
 	row.task, set = ProjectTask(row.task, sent, sent.At)
