@@ -149,5 +149,5 @@ const (
 	wouldRunLate           = " would run after the `expires` time that the sender set."
 	mayLeaveQueue          = " would be retried on another queue"
 	mayGetChangedArguments = " had a list or dict as an argument. If a task changed one while it ran, its retry gets the changed value. " +
-		"To prevent that for later failures, add keep_arguments from `signalbox workers show WORKER` to your Celery app."
+		"To prevent that for later failures, " + AddTheModule + "."
 )

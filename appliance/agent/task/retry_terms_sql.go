@@ -16,7 +16,7 @@ const (
 	sqlHasNestedArguments = `(EXISTS (SELECT 1 FROM json_each(iif(json_valid(t.args, 2), t.args, NULL)) WHERE ` + sqlIsNested + `)
 OR EXISTS (SELECT 1 FROM json_each(iif(json_valid(t.kwargs, 2), t.kwargs, NULL)) WHERE ` + sqlIsNested + `))`
 
-	// KeepArgumentsRecipe covers only failures, and only those after the worker was started with it.
+	// signalbox_celery covers only failures, and only those after the worker was started with it.
 	sqlArgumentsKept = `(t.state = 'failure' AND EXISTS (SELECT 1 FROM workers k WHERE k.project_no = t.project_no AND k.engine = t.engine
 AND k.name = t.worker_name AND k.report ->> 'keeps_arguments_since' <= t.finished_at))`
 
