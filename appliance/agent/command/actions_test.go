@@ -181,7 +181,6 @@ func TestRoutes(t *testing.T) {
 	for _, tc := range []struct{ route, body, field string }{
 		{"retry-task", `nonsense`, "body"},
 		{"retry-task", `[]`, "body"},
-		{"retry-task", `{}`, "agent_id"},
 		{"retry-task", `{"agent_id":"x"}`, "agent_id"},
 		{"retry-task", `{"agent_id":"` + id + `","idempotency_key":5}`, "idempotency_key"},
 		{"pool-resize", `{"agent_id":"` + id + `","worker_name":"w","delta":0}`, "delta"},

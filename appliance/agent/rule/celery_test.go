@@ -92,7 +92,7 @@ func TestStepsOfWorkflows(t *testing.T) {
 		r.rule("task", "shop.charge", "channels", toOps)
 		r.reportCelery()
 		if dry := testkit.Must(r.DryRun(t.Context(), admin, r.project, change("exception", "Declined"))); dry.Fired != 2 ||
-			!strings.Contains(strings.Join(dry.Notes, " "), "1 is or may be a step of a workflow") {
+			!strings.Contains(strings.Join(dry.Notes, " "), "1 task may be a step of a workflow") {
 			t.Errorf("dry run: %+v", dry)
 		}
 		r.pass(30 * time.Second)

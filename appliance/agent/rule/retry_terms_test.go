@@ -39,8 +39,9 @@ func TestRuleDoesNotRetryAnExpiredTask(t *testing.T) {
 	r.pass(time.Minute)
 	r.claim(0)
 	r.expect(skippedAsExpired)
-	if got := r.doubts(); got != (task.RetryDoubts{Expired: 1}) {
-		t.Errorf("a bulk retry has the doubts %+v", got)
+	r.expectSays(testkit.Must(r.requestBulk(`,"dry_run":true`)).Plan.Skipped.String(), "1 task whose `expires` time has passed", true)
+	if got := testkit.Must(r.requestBulk(`,"dry_run":true,"rebuild":true`)).Plan.Doubts; got != (task.RetryDoubts{Expired: 1}) {
+		t.Errorf("a bulk retry that insists has the doubts %+v", got)
 	}
 }
 
@@ -141,7 +142,7 @@ func TestDryRunSaysWhatItKnowsOfExpiryAndArguments(t *testing.T) {
 	testkit.Must(r.router.Subscribed(t.Context(), r.project.No, r.project.ID))
 	r.failWith("offer", r.expiresIn(time.Millisecond))
 	r.expectSays(notes(), unknownExpiry, false)
-	r.expectSays(notes(), "would have skipped 1 task", true)
+	r.expectSays(notes(), "would not have retried 1 task whose `expires`", true)
 }
 
 func TestANewRetryRuleSaysThatItCannotSeeARevoke(t *testing.T) {

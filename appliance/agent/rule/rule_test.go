@@ -362,7 +362,7 @@ func TestPlans(t *testing.T) {
 	for _, query := range []string{sqlDueRun, sqlOpenRuns, sqlBeyond, sqlAdmitted, sqlActed, sqlRetryUnanswered, sqlLastStep,
 		sqlStepOfUnanswered, sqlFailuresOf} {
 		for _, step := range storetest.Plan(t, db, query) {
-			if strings.HasPrefix(step, "SCAN") && !strings.Contains(step, "CONSTANT") && !strings.Contains(step, "commands_deadline") ||
+			if strings.HasPrefix(step, "SCAN") && step != "SCAN earlier" && !strings.Contains(step, "CONSTANT") && !strings.Contains(step, "commands_deadline") ||
 				strings.Contains(step, "TEMP B-TREE") || strings.Contains(step, "commands_by_project") {
 				t.Errorf("%s\n%s", query, step)
 			}

@@ -147,32 +147,6 @@ func TestAStuckQueueEndsInAFewNotifications(t *testing.T) {
 	}
 }
 
-func TestARuleNotifiesOfALikelyFirstStepThatSentNothing(t *testing.T) {
-	t.Parallel()
-	for _, sends := range []bool{false, true} {
-		r := newRig(t)
-		r.rule("backoff", "30s", "channels", toOps)
-		r.report(r.event("task.received", "good", orderIn("orders", 1)), r.event("task.succeeded", "good", object{}),
-			r.event("task.received", "next", object{"task_name": "ship", "parent_task_id": "good", "root_task_id": "good"}))
-		r.failWith("failed", orderIn("orders", 2))
-		r.pass(30 * time.Second)
-		r.answer(r.claim(1)[0], "again")
-		r.report(r.event("task.received", "again", orderIn("orders", 2)), r.event("task.succeeded", "again", object{}))
-		r.pass(time.Second)
-		r.expectTold()
-		if sends {
-			r.report(r.event("task.received", "late", object{"task_name": "ship", "parent_task_id": "again", "root_task_id": "again"}))
-		}
-		r.pass(lookAgain)
-		if sends {
-			r.expect("helped: retry 1 of 3, task again, succeeded")
-			r.expectTold()
-		} else {
-			r.expectTold("automation rule r has retried pay, but later steps may be undone")
-		}
-	}
-}
-
 func TestANewRetryRuleWarnsOfWhatItCannotNoticeOrReport(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

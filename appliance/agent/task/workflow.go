@@ -10,8 +10,8 @@ import (
 // Celery's agent rebuilds a task from its name and arguments, without the chain or chord that it belonged to.
 const (
 	// RunsAlone goes with every rebuilt retry.
-	RunsAlone = "the retry is rebuilt: it runs as a new task, without the original's headers and options, and the remaining steps of " +
-		"a chain or chord do not run"
+	RunsAlone = "the retry is rebuilt: it runs as a new task, without the original's headers, queue and priority, and the remaining " +
+		"steps of a chain or chord do not run"
 	// StepRunsAlone goes with the rebuilt retry of a Step.
 	StepRunsAlone = "a rebuilt retry runs that step alone: the rest of its chain and the callback of its chord do not run. " +
 		"If steps remain, start those from your application: starting the whole workflow again repeats the earlier ones"
