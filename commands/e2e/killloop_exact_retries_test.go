@@ -60,13 +60,13 @@ func TestKillLoopExactRetry(t *testing.T) {
 		testkit.NoError(t, json.Unmarshal(text, &message))
 		queued[message.Headers.ID]++
 	}
-	var shown struct{ Tasks []shape.BulkTask }
+	var shown struct{ Items []shape.BulkTask }
 	testkit.NoError(t, json.Unmarshal(testkit.Must(p.cli("bulk-retries", "show", b.ID, "--tasks", "--limit", strconv.Itoa(tasks))), &shown))
 	p.stop()
-	if len(shown.Tasks) != tasks {
-		t.Fatalf("the bulk retry has %d tasks", len(shown.Tasks))
+	if len(shown.Items) != tasks {
+		t.Fatalf("the bulk retry has %d tasks", len(shown.Items))
 	}
-	for _, task := range shown.Tasks {
+	for _, task := range shown.Items {
 		if n := queued[task.TaskID]; n > 1 || n == 0 && !task.Unconfirmed || task.Status != "completed" && !task.Unconfirmed {
 			t.Errorf("queued %d times: %+v", n, task)
 		}
