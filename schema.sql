@@ -173,6 +173,7 @@ CREATE TABLE tasks (
   repeated_at        INTEGER,               -- its latest start, if its broker keeps delivering it again (task/repeats.go)
   repeated_starts    INTEGER,
   repeated_successes INTEGER,
+  settled_at         INTEGER,               -- a user has dealt with its runs up to then (task/settle.go)
   UNIQUE (project_no, id)
 ) STRICT;
 
@@ -471,6 +472,7 @@ CREATE TABLE task_retries (
   task_queue       TEXT,
   is_exact         INTEGER NOT NULL DEFAULT 0, -- the server sends the task's own message, so the task keeps its id
   end_state        TEXT,                    -- of the run that an exact retry has led to
+  task_state       TEXT,                    -- when the retry began, which a run under the same id overwrites
   PRIMARY KEY (project_no, engine, task_id, command_no)
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX task_retries_by_command ON task_retries (command_no, named_task_id);

@@ -91,7 +91,7 @@ var typedFields = map[string][]string{
 	"target_room_id":    {"TARGET"},
 	"task_id":           {"TASK"},
 	"task_ids":          {"--task-id"},
-	"task_name":         {"--task", "--name"},
+	"task_name":         {"--task", "--name", "NAME"},
 	"timeout_seconds":   {"--deadline"},
 	"token":             {"--token-file"},
 	"url":               {"--url-file"},

@@ -108,6 +108,7 @@ var ownOf = map[string][]string{
 	"copies dismiss":                      {"missing"}, // for --all
 	"schedules show":                      {"status"},  // it lists the unfinished runs
 	"tasks count":                         {"partial"}, // it adds up the parts
+	"tasks expect":                        {"scheduler"},
 	"tasks export":                        {"partial"}, // it compares the totals by arrival and by activity
 	"roomagents keys create":              {"kind"},
 	"users password":                      {"password"}, // asked for, or read from stdin

@@ -43,6 +43,7 @@ func selectLeftByBulkRetry(tx store.Reader, projectNo int64, id uuid.UUID) (left
 		LEFT JOIN bulk_retry_tasks t ON t.bulk_retry_no = b.bulk_retry_no AND t.status = 'failed' AND NOT EXISTS (
 			SELECT 1 FROM task_retries x WHERE x.project_no = ?1 AND x.engine = b.engine AND x.task_id = t.task_id
 			AND x.command_no >= t.command_no AND x.state IN ('retried', 'unconfirmed'))
+			AND NOT EXISTS (SELECT 1 FROM tasks s WHERE s.project_no = ?1 AND s.engine = b.engine AND s.task_id = t.task_id AND s.settled_at)
 		WHERE c.id = ?2 GROUP BY b.bulk_retry_no`, projectNo, id).Scan(&left.tasks, &first, &left.name, &left.why, &ids)
 	left.ids = strings.Split(ids, "\n")
 	return left, err

@@ -15,9 +15,9 @@ import (
 )
 
 // overdueGroup names the entry of a schedule. A scheduler that has stopped makes all its schedules overdue, so they share one.
-// A schedule of ours without another slot cannot recover by itself, and has its own.
+// A schedule of ours without another slot cannot recover by itself, and has its own. So has an expected task.
 func overdueGroup(s *schedule.Schedule) string {
-	if s.Ours() && s.NextRunAt == nil {
+	if s.Ours() && s.NextRunAt == nil || s.OnlyExpects() {
 		return s.ID.String()
 	}
 	return s.Scheduler
@@ -115,7 +115,7 @@ func (v survey) overdueCases(overdue []schedule.Schedule) error {
 			behind[q] = causes
 		}
 		c := Concern{Key: v.overdueKey(s.ID.String()), ID: s.ID, Name: s.Name, Since: *s.OverdueAt}
-		c.group, c.sharesCause = overdueGroup(s), !s.Ours()
+		c.group, c.sharesCause = overdueGroup(s), !s.Ours() && !s.OnlyExpects()
 		c.causes, c.catchAllsOnly = behind[q], s.FirstRunDue
 		if s.ReportedBy != nil {
 			c.causes = append(slices.Clone(c.causes), agentCase(condition.AgentOffline, *s.ReportedBy))

@@ -115,14 +115,14 @@ func TestARetriedFirstStepIsNotDone(t *testing.T) {
 			if !strings.Contains(messages, title) || hasAdvice != (c.undone != "") || hasNote != (c.after == "unknown") {
 				t.Errorf("the messages are %s", messages)
 			}
-			if strings.Contains(messages, "`signalbox tasks cancel TASK --project default`") != (c.undone != "") {
+			if strings.Contains(messages, "`signalbox tasks settle TASK --project default`") != (c.undone != "") {
 				t.Errorf("the way to end the mark, in %s", messages)
 			}
 
 			advisesCancel := func() bool {
 				var explained struct{ Advice string }
 				r.Do("GET", "/projects/default/tasks/celery/first/explain", nil, http.StatusOK, &explained)
-				return strings.Contains(explained.Advice, "`signalbox tasks cancel celery:first --project default`")
+				return strings.Contains(explained.Advice, "`signalbox tasks settle celery:first --project default`")
 			}
 			if advisesCancel() != (c.undone != "") {
 				t.Errorf("the explanation advises a cancel: %t", advisesCancel())
@@ -178,7 +178,7 @@ func TestARetriedLostStepIsNoAllClear(t *testing.T) {
 			if strings.HasPrefix(closed, "Closed: "+open) != isStep || strings.Contains(closed, "--undone") != isStep {
 				t.Errorf("the loss is closed with %q", closed)
 			}
-			if strings.Contains(closed, "`signalbox tasks cancel TASK --project default`") != isStep {
+			if strings.Contains(closed, "`signalbox tasks settle TASK --project default`") != isStep {
 				t.Errorf("the way to end the mark, in %q", closed)
 			}
 			if entries := r.entriesWith(open); (len(entries) == 1) != isStep {

@@ -220,6 +220,8 @@ func checkTask(t bulkretry.Task, action Action, id string) error {
 		return fault.New(fault.Conflict, "task %.80q ran to its end, and only its result was not stored; a user can retry it on its page", id)
 	case retries == task.TaskMaybeCancelled:
 		return fault.New(fault.Conflict, "task %.80q has no exception, so it may have been cancelled; a user can retry it on its page", id)
+	case retries == task.TaskSettled:
+		return fault.New(fault.Conflict, "task %.80q was settled by a user", id)
 	case t.Retries.Cancelled:
 		return fault.New(fault.Conflict, "task %.80q was cancelled by a user", id)
 	case t.State != task.Failure:

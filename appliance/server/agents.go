@@ -23,7 +23,6 @@ import (
 	"signalbox/appliance/kit/sliced"
 	"signalbox/appliance/notify"
 	"signalbox/appliance/refusal"
-	"signalbox/store"
 	"signalbox/transport/agentconn"
 )
 
@@ -112,14 +111,6 @@ func buildAgents(ctx context.Context, b *base, s *services) (plane, error) {
 		quiesce:         p.quiesce,
 		closeTransports: p.closeTransports,
 	}, nil
-}
-
-// lazyLane is for reports that mostly repeat the last one. Without a commit delay, each is stored at once.
-func (p *agents) lazyLane() store.Lane {
-	if p.cfg.Agent.CommitDelay > 0 {
-		return p.db.Lazy()
-	}
-	return p.db
 }
 
 func (p *agents) buildServices() (err error) {

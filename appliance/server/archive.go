@@ -155,6 +155,7 @@ func (p *archiveControl) buildRegistry() error {
 	}
 	p.daemons = registry.New(p.db, registry.Options{
 		Tokens:      tokens,
+		Lazy:        p.lazyLane(),
 		ServerID:    uuid.New(),
 		ServerEpoch: epoch,
 		Clock:       p.clock,

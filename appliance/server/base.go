@@ -254,3 +254,11 @@ func (b *base) newRefusalBook(part, kind string) *refusal.Book {
 			Msg(kind + " refused: " + r.Why)
 	})
 }
+
+// lazyLane is for reports that mostly repeat the last one. Without a commit delay, each is stored at once.
+func (b *base) lazyLane() store.Lane {
+	if b.cfg.Agent.CommitDelay > 0 {
+		return b.db.Lazy()
+	}
+	return b.db
+}

@@ -82,6 +82,7 @@ var pageCommands = []pageCommand{
 	{words: "rooms chat", piped: "said from a terminal\n", prints: `Ada Moreau.*said from a terminal`},
 	{words: "tasks retry", audits: "command.issue.retry_task", mayEndWith: agentIsOffline},
 	{words: "tasks cancel", audits: "command.issue.cancel_task"},
+	{words: "tasks expect", audits: "schedule.created"},
 	{words: "tasks run", audits: "command.issue.submit_task"},
 	{words: "bulk-retries start", audits: "command.issue.bulk_retry", prepare: failATask},
 	{words: "bulk-retries cancel", audits: "command.cancelled"},

@@ -34,7 +34,7 @@ func TestInteropOnlyAStepStaysUndoneAfterItsRetry(t *testing.T) {
 	}
 
 	for _, step := range []celeryTask{chained, member} {
-		cancel := "tasks cancel celery:" + step.ID + " --project default"
+		cancel := "tasks settle celery:" + step.ID + " --project default"
 		r.mentions("`signalbox "+cancel+"`", "tasks explain "+step.ID)
 		r.says(cli.ExitOK, "", "%s --yes", cancel)
 	}

@@ -22,7 +22,8 @@ func NewTasksCommand(opts *cli.Options) *cobra.Command {
 		Example: "  signalbox tasks list --state failure",
 	}
 	cmd.AddCommand(newTasksListCommand(opts), newTasksCountCommand(opts), newTasksExportCommand(opts), newTasksShowCommand(opts),
-		newTasksTreeCommand(opts), newTasksExplainCommand(opts), newTasksRetryCommand(opts), newTasksCancelCommand(opts), newTasksRunCommand(opts))
+		newTasksTreeCommand(opts), newTasksExplainCommand(opts), newTasksRetryCommand(opts), newTasksCancelCommand(opts), newTasksRunCommand(opts),
+		newTasksSettleCommand(opts), newTasksExpectCommand(opts))
 	return cmd
 }
 
@@ -132,6 +133,12 @@ func showTask(o *cli.Options, t shape.Task, related shape.TaskRelated, events []
 		retryOf = r.TaskID + " by rule " + r.RuleName
 	} else if r != nil {
 		retryOf = r.TaskID + " by " + r.IssuedByName
+	}
+	if t.Settled {
+		state += " (settled)"
+	}
+	if !t.PriorityReported {
+		t.Priority = "unknown"
 	}
 	work := task.Work{Outcome: task.Outcome(related.RetryOutcome), LastTaskID: related.LastTaskID}
 	err := o.Out.Facts(

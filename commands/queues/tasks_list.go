@@ -21,8 +21,8 @@ import (
 // taskFilters are the flags that choose the tasks to list, count or export.
 type taskFilters struct {
 	cli.Filters
-	text               shape.TaskFilter // those that are sent as typed
-	until, group, sort string
+	text                          shape.TaskFilter // those that are sent as typed
+	until, group, bulkRetry, sort string
 }
 
 func (f *taskFilters) add(cmd *cobra.Command) {
@@ -37,6 +37,7 @@ func (f *taskFilters) add(cmd *cobra.Command) {
 	fs.StringVar(&f.text.Worker, "worker", "", "only this worker")
 	fs.StringVar(&f.text.Priority, "priority", "", "only this priority: critical, high, normal, low")
 	fs.StringVar(&f.group, "failure", "", "only the failed tasks of this failure group: id or unique id prefix")
+	fs.StringVar(&f.bulkRetry, "bulk-retry", "", "only the tasks of this bulk retry, and their retries: id or unique id prefix")
 	fs.BoolVar(&f.text.Undone, "undone", false, "only failed tasks whose work is not known to be done, counting their retries")
 	fs.StringVar(&f.until, "until", "", "only older than this; same format as --since")
 	addTimeFlag(cmd, &f.text.Time)
@@ -79,6 +80,9 @@ func (f *taskFilters) query(ctx context.Context, o *cli.Options) (s *cli.Scope, 
 	q.State, q.Since, q.Until = task.FilterState(f.State), shape.Timestamp(since), shape.Timestamp(until)
 	noteEmptyPeriod(o, q.Since, q.Until)
 	q.Failure, err = resolveFlag(ctx, s, "failure", f.group)
+	if err == nil {
+		q.BulkRetry, err = resolveFlag(ctx, s, "command", f.bulkRetry)
+	}
 	if err == nil {
 		noteTimeMismatch(ctx, o, s, q.TaskFilter)
 	}

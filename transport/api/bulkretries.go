@@ -41,14 +41,17 @@ func bulkRetryRoutes() []route {
 }
 
 func (c *call) showBulkRetry(b *bulkretry.BulkRetry) shape.BulkRetry {
-	p := &b.Parent
+	p, retriedLater := &b.Parent, map[string]int{}
+	for outcome, n := range b.RetriedLater {
+		retriedLater[string(outcome)] = n
+	}
 	return shape.BulkRetry{ID: p.ID.String(), ProjectID: p.ProjectID.String(), Status: string(p.Status), Engine: b.Engine, AgentID: idOrNull(b.AgentID),
 		Filter: b.Filter, Total: b.Total, Waiting: b.Waiting(), InFlight: b.InFlight, Completed: b.Completed, Failed: b.Failed,
 		TimedOut: b.TimedOut, Refused: b.Refused, Cancelled: b.Cancelled, WaitingFor: optional.Of(b.WaitReason), Error: p.Error,
 		IssuedBy: p.IssuedBy, IssuedByName: p.IssuedByName, PausedAt: maybe(b.PausedAt), Caveat: b.Caveat(),
 		CreatedAt: shape.Time(p.IssuedAt), EndedAt: maybe(p.CompletedAt), TimeoutAt: shape.Time(p.TimeoutAt), Skipped: showSkipped(p.Skipped),
 		Unconfirmed: b.Unconfirmed, BulkOutcomes: showOutcomes(b.Outcomes, b.StepCounts),
-		BeyondMax: b.BeyondMax(), RestCommand: b.RestCommand(c.project.Slug)}
+		BeyondMax: b.BeyondMax(), RestCommand: b.RestCommand(c.project.Slug), RetriedLater: retriedLater}
 }
 
 func showOutcomes(n task.OutcomeCounts, steps task.StepCounts) shape.BulkOutcomes {

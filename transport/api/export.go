@@ -61,7 +61,7 @@ func (c columns) andAlso(name string) columns {
 
 var (
 	taskColumns = columnsOf(exportedTask{}).onRequest("lost_at").onRequest("lost_reason").onRequest("worker_offline").onRequest("expired").
-			onRequest("orphaned").onRequest("secrets_kept").onRequest("undone")
+			onRequest("orphaned").onRequest("secrets_kept").onRequest("undone").onRequest("settled").onRequest("priority_reported")
 	auditColumns = columnsOf(shape.AuditEntry{}).onRequest("user_name")
 )
 

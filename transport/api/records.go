@@ -45,6 +45,10 @@ func recordRoutes() []route {
 			about: "Get a task's failure group and retries. Retries need `commands:read`."},
 		route{at: "GET " + oneTask + "/explain", id: "explainTask", op: noInput[shape.TaskExplanation]((*API).explainTask),
 			about: "Explain why a task has not started or finished. `candidates` is empty without `workers:read`."},
+		route{at: "POST " + oneTask + "/settle", id: "settleTask", also: []int{409}, op: noInput[shape.Task]((*API).settleTask),
+			about: "Mark a task as dealt with, until it is retried or runs again. Nothing is sent to its workers. 409 if it has succeeded, waits or runs."},
+		route{at: "POST " + oneTask + "/unsettle", id: "unsettleTask", op: noInput[shape.Task]((*API).unsettleTask),
+			about: "Take back that a task is settled."},
 		route{at: "POST " + base + "/tasks/bulk-delete", id: "deleteTasks", bulk: true,
 			op:    withBody[deferred[shape.DeleteTasks], shape.DeletedTasks]((*API).bulkDelete),
 			about: "Delete task records. Their text is also removed from events and failure groups. Send either `task_ids` or at least one filter."},
@@ -92,7 +96,8 @@ func showTask(t *task.Task) shape.Task {
 		FinishedAt: maybe(t.FinishedAt), RuntimeMS: t.RuntimeMS, WorkerName: t.WorkerName,
 		ParentTaskID: t.ParentTaskID, RootTaskID: t.RootTaskID, Tags: raw(t.Tags), CreatedAt: shape.Time(t.CreatedAt),
 		UpdatedAt: shape.Time(t.UpdatedAt), LostAt: maybe(optional.Of(t.LostAt)), LostReason: optional.Of(t.LostReason), WorkerOffline: t.WorkerOffline,
-		Orphaned: t.Orphaned, Expired: t.Expired, SecretsKept: t.Sealed != nil, Undone: string(t.Undone)}
+		Orphaned: t.Orphaned, Expired: t.Expired, SecretsKept: t.Sealed != nil, Undone: string(t.Undone), Settled: t.Settled,
+		PriorityReported: t.PriorityReported || t.Priority != task.DefaultPriority}
 	if out.Tags == nil {
 		out.Tags = json.RawMessage("[]")
 	}
@@ -113,6 +118,14 @@ func showNode(n *task.Node) shape.TaskNode {
 func (a *API) taskTree(c *call) (shape.TaskTree, error) {
 	t, err := a.Records.TaskTree(c.Context(), c.project.No, c.PathValue("engine"), c.PathValue("task_id"))
 	return shape.TaskTree{RootTaskID: t.RootTaskID, NodeCount: len(t.Nodes), Truncated: t.Truncated, Nodes: each(t.Nodes, showNode)}, err
+}
+
+func (a *API) settleTask(c *call) (shape.Task, error)   { return a.setSettled(c, true) }
+func (a *API) unsettleTask(c *call) (shape.Task, error) { return a.setSettled(c, false) }
+
+func (a *API) setSettled(c *call, settled bool) (shape.Task, error) {
+	t, err := a.Records.SetSettled(c.Context(), c.who, c.project.No, c.PathValue("engine"), c.PathValue("task_id"), settled)
+	return showTask(&t), err
 }
 
 // bulkDelete refuses unknown fields: a filter that was misspelt would delete everything.

@@ -109,6 +109,9 @@ func showSchedule(s *schedule.Shown) shape.Schedule {
 		ConsecutiveFailures: s.ConsecutiveFailures, SkippedSlots24h: s.SkippedSlots24h, DisabledReason: s.DisabledReason,
 		CreatedAt: shape.Time(s.CreatedAt), UpdatedAt: shape.Time(s.UpdatedAt), DayRule: string(s.DayRule),
 		ReportedBy: maybeID(s.ReportedBy), LastTaskState: s.LastTaskState, LastTaskLost: s.LastTaskLost, OverdueSince: maybe(s.OverdueAt)}
+	if s.OnlyExpects() {
+		out.LastRunAt = maybe(s.SeenAt)
+	}
 	if !s.Ours() {
 		out.ExpectedBy = maybe(s.DueAt)
 		out.Unmonitored = s.IsEnabled && s.Unmonitored(s.At)

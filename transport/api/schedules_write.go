@@ -87,7 +87,7 @@ func (a *API) patchSchedule(c *call, body deferred[shape.SchedulePatch]) (out sh
 		return out, err
 	}
 	var warnings []string
-	if !s.Ours() && slices.ContainsFunc(checks.Given, affectsRuns) {
+	if !s.Ours() && !s.OnlyExpects() && slices.ContainsFunc(checks.Given, affectsRuns) {
 		warnings = []string{"Only the record here has changed: " + s.Scheduler + " keeps running the schedule as it is defined there."}
 	}
 	out, err = a.showWrittenSchedule(c, s, warnings...)

@@ -78,6 +78,7 @@ type Records interface {
 	ExplainTask(ctx context.Context, projectNo int64, engine, taskID string) (task.Explanation, error)
 	TaskTree(ctx context.Context, projectNo int64, engine, taskID string) (task.Tree, error)
 	BulkDeleteTasks(ctx context.Context, projectNo int64, d task.BulkDelete) (int, error)
+	SetSettled(ctx context.Context, who access.Principal, projectNo int64, engine, taskID string, settled bool) (task.Task, error)
 	Gaps(ctx context.Context, projectNo int64, from, to time.Time) (task.Gaps, error)
 	ListWorkers(ctx context.Context, projectNo int64, q task.FleetQuery) ([]task.Worker, error)
 	CountWorkers(ctx context.Context, projectNo int64) (task.WorkerCounts, error)

@@ -15,7 +15,7 @@ func (c *call) showRetry(r *task.RetryCommand) *shape.TaskRetry {
 	}
 	return &shape.TaskRetry{CommandID: r.ID.String(), TaskID: r.TaskID, Status: r.Status, Error: optional.Of(r.Error), IssuedByName: r.By,
 		IssuedAt: shape.Time(r.IssuedAt), NewTaskID: optional.Of(r.NewTaskID), NewTaskState: optional.Of(r.NewTaskState),
-		RuleName: r.Rule, Exact: r.Exact, OfStep: r.OfStep, Unconfirmed: r.Unconfirmed}
+		RuleName: r.Rule, Exact: r.Exact, OfStep: r.OfStep, Unconfirmed: r.Unconfirmed, SucceededAs: r.SucceededAs}
 }
 
 func (a *API) briefs(c *call, f task.Filter) lister[task.Brief, shape.TaskBrief] {
@@ -30,7 +30,7 @@ func (a *API) briefs(c *call, f task.Filter) lister[task.Brief, shape.TaskBrief]
 				ActiveAt: shape.Time(b.ActiveAt), Retry: c.showRetry(b.Retry),
 				Arguments: optional.Of(b.Arguments), StartedAt: maybe(b.StartedAt), LostAt: maybe(optional.Of(b.LostAt)),
 				LostReason: optional.Of(b.LostReason), WorkerOffline: b.WorkerOffline, Orphaned: b.Orphaned, Expired: b.Expired,
-				Undone: string(b.Undone)}
+				Undone: string(b.Undone), Settled: b.Settled}
 		},
 		place: task.BriefCursor, fixed: true,
 	}

@@ -19,5 +19,8 @@ func (a *API) exportedTasks(c *call, f task.Filter) lister[task.Task, exportedTa
 func exportTask(t *task.Task) exportedTask {
 	out := exportedTask{Task: showTask(t), Error: optional.Of(t.Error)}
 	out.RuntimeMS = t.ElapsedMS
+	if !out.PriorityReported {
+		out.Priority = ""
+	}
 	return out
 }

@@ -17,7 +17,7 @@ const rangeStretches = 3 * partialStretches
 func (c *call) taskFilter(q shape.TaskFilter) task.Filter {
 	return task.Filter{State: q.State, Priority: q.Priority, Name: q.Name, Search: q.Search, Containing: q.Containing, Queue: q.Queue,
 		Words: q.Words, Worker: q.Worker, Since: q.Since.Time(), Until: q.Until.Time(), Failure: q.Failure.ID(), MaskedBy: c.redactor(),
-		Time: q.Time, Undone: q.Undone}
+		Time: q.Time, Undone: q.Undone, BulkRetry: q.BulkRetry.ID()}
 }
 
 func (a *API) listTasks(c *call, query deferred[shape.TasksQuery]) (out paged[shape.Task], err error) {

@@ -24,7 +24,7 @@ func TestABulkRetrySaysWhatIsUndoneAndRetriesWhatFailedAgain(t *testing.T) {
 	dialog := r.get(page.leads("Retry 1 task that failed again…")).shows("Retry 1 task?", "--failed-again-in")
 	r.confirm(dialog).shows("Tasks that failed again in bulk retry")
 	r.answer(`"task_id":"b2"`, "b3", "")
-	r.get(first).shows("Outcome: 2 succeeded, 1 still running.").lacks("that failed again")
+	r.get(first).shows("Outcome: 2 succeeded, 1 failed again. A later retry has taken up 1 task.").lacks("that failed again")
 	r.report("succeeded", "celery:b3", map[string]any{"task_name": "mail.send"})
-	r.get(first).shows("completed", "Outcome: 3 succeeded.")
+	r.get(r.get(first).shows("Outcome: 2 succeeded, 1 failed again.").addressOf("View undone tasks")).shows("No tasks match")
 }

@@ -179,8 +179,8 @@ func bulkRetryPage(v *visit) (*page, error) {
 		}
 		p.Actions = []action{steer, {Label: "Cancel…", Tone: "danger", URL: view.URL + "/cancel"}}
 	}
-	if b.FailedAgain > 0 && v.may(http.MethodPost, v.api("bulk-retry-requests")) {
-		p.Actions = append(p.Actions, action{Label: "Retry " + count(b.FailedAgain, "task") + " that failed again…", Icon: "rotate-cw",
+	if n := b.FailedAgain - b.RetriedLater[string(task.OutcomeFailedAgain)]; n > 0 && v.may(http.MethodPost, v.api("bulk-retry-requests")) {
+		p.Actions = append(p.Actions, action{Label: "Retry " + count(n, "task") + " that failed again…", Icon: "rotate-cw",
 			Tone: "primary", URL: view.URL + "/retry"})
 	}
 	return p, nil
@@ -196,6 +196,13 @@ func (b bulkRetryRow) lead() string {
 	}
 	if b.Completed > 0 {
 		text += " Outcome: " + b.Outcomes.String() + "."
+	}
+	later := 0
+	for _, n := range b.RetriedLater {
+		later += n
+	}
+	if later > 0 {
+		text += " A later retry has taken up " + count(later, "task") + "."
 	}
 	if b.BeyondMax > 0 {
 		text += " " + sentence(bulkretry.BeyondMaxText(b.BeyondMax))

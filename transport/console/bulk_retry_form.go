@@ -22,8 +22,8 @@ import (
 func retryMatchingForm(v *visit) (*form, error) {
 	chosen := v.chosenTaskFilters()
 	back := withQuery(v.projectURL("tasks"), chosen)
-	chosen.Del("undone") // a bulk retry skips the other tasks by itself
-	if v.Form.Has("selected") && !v.Form.Has("task") {
+	chosen.Del("undone")                                                             // a bulk retry skips the other tasks by itself
+	if (v.Form.Has("selected") || chosen.Has("bulk_retry")) && !v.Form.Has("task") { // that filter would be ignored
 		return &form{Title: "No tasks selected", Text: []string{"Tick the tasks that you want to retry."}, Cancel: back}, nil
 	}
 	about := describeTaskFilter(inAPIWords(v.Form).Get)

@@ -51,7 +51,12 @@ func schedulePage(v *visit) (*page, error) {
 	if !s.IsEnabled {
 		d.Next.Instead = "None while the schedule is disabled."
 	} else if s.ExpectedBy != nil {
-		d.Next.Instead = s.Scheduler + " runs this schedule. A run is expected by " + d.Local(s.ExpectedBy) + "."
+		d.Next.Instead = "A run is expected by " + d.Local(s.ExpectedBy) + "."
+		if !d.OnlyExpects() {
+			d.Next.Instead = s.Scheduler + " runs this schedule. " + d.Next.Instead
+		}
+	} else if d.OnlyExpects() {
+		d.Next.Instead = "Signalbox starts to wait for it once a worker has reported any task."
 	} else if d.Next, err = v.nextRuns(shape.SchedulePreviewQuery{ScheduleID: shape.UUID(id)}); err != nil {
 		return nil, err
 	}
@@ -70,7 +75,7 @@ func (s *scheduleView) trimWhy(warnings []string) {
 		s.Why.Tone, s.Why.Next = "bad", shape.NextStep{}
 	case state == "overdue":
 		s.Why.Summary, s.Why.Tone, s.Why.Next = "Its runs have stopped coming.", "bad", shape.NextStep{}
-		s.Why.Advice = cmp.Or(s.Why.Advice, "Check that "+s.Scheduler+" is running and that a worker consumes the queue.")
+		s.Why.Advice = cmp.Or(s.Why.Advice, "Check that "+schedule.Sender(s.Scheduler)+" is running and that a worker consumes the queue.")
 	case len(warnings) > 0:
 		s.Why.Summary, s.Why.Tone = "It has an unconfirmed run, which may have run.", "bad"
 	case state == "failing" && len(s.Runs) > 0 && s.Runs[0].Unconfirmed:
@@ -113,6 +118,9 @@ func (v *visit) scheduleActions(s *shape.Schedule) []action {
 	if s.IsEnabled {
 		first = []action{{Label: "Run now…", URL: to("run"), Icon: "play", Tone: "primary"},
 			{Label: "Disable", URL: to("disable"), Post: true}}
+	}
+	if s.IsEnabled && s.Scheduler == schedule.External {
+		first = first[1:]
 	}
 	return append(first, action{Label: "Edit", URL: to("edit"), Link: true},
 		action{Label: "Delete…", URL: to("delete"), Tone: "danger"})
@@ -184,6 +192,8 @@ func deleteScheduleForm(v *visit) (*form, error) {
 		f.Title, f.Verb, f.Confirm, f.CLI = "Forget "+s.Name+"?", "Forget schedule", "", v.cli("schedules", "delete", short(s.ID), "--forget")
 		f.Text = []string{"This removes the schedule, its run history and its alert from Signalbox. " + s.Scheduler +
 			" is not changed, and the schedule is listed again if an agent still reports it."}
+	} else if s.Scheduler == schedule.External {
+		f.Confirm, f.Text = "", []string{"Signalbox will no longer expect " + s.TaskName + "."}
 	} else if s.Scheduler != schedule.Own {
 		f.Fields = []field{{Name: "forget", Kind: "checkbox", Label: "Only remove it from Signalbox",
 			Help: "Otherwise " + s.Scheduler + " is asked to delete it too."}}

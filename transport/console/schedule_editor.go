@@ -266,7 +266,9 @@ func editScheduleForm(v *visit) (*form, error) {
 	}
 	f.Title, f.Verb, f.Cancel = "Edit "+s.Name, "Save schedule", v.projectURL("schedules", s.ID)
 	f.CLI = v.cli("schedules", "update", short(s.ID), "--timezone", s.Timezone)
-	if s.Scheduler != schedule.Own {
+	if s.Scheduler == schedule.External {
+		f.Text = []string{"Signalbox only expects this task, whatever its queue and arguments."}
+	} else if s.Scheduler != schedule.Own {
 		f.Text = []string{s.Scheduler + " runs this schedule. Editing it here changes only Signalbox’s record of it."}
 	} else if s.Source != "dashboard" {
 		f.Text = []string{"This schedule comes from “" + s.Source + "”. The next import from there may overwrite your changes."}

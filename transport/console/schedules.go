@@ -38,6 +38,8 @@ type scheduleRow struct {
 
 func (s scheduleRow) Ours() bool { return s.Scheduler == schedule.Own }
 
+func (s scheduleRow) OnlyExpects() bool { return s.Scheduler == schedule.External }
+
 func (s scheduleRow) State() string {
 	switch {
 	case !s.IsEnabled:

@@ -31,6 +31,7 @@ type taskView struct {
 	OlderCLI string        // shows the events that the page leaves out
 	Workflow *workflow
 	TagNames []string
+	Expect   *action
 
 	// In place of buttons.
 	NeedsAgent *agentOffer
@@ -60,6 +61,10 @@ func taskPage(v *visit) (*page, error) {
 	}
 	p := &page{View: "task", Data: view, Title: t.Name, State: shownState(t.State, t.LostAt, t.Orphaned, t.Expired), Lead: view.lead(), Live: true,
 		Crumbs: []link{{Label: "Tasks", URL: v.projectURL("tasks")}}, CLI: v.cli("tasks", "show", t.Engine+":"+t.TaskID)}
+	if view.Expect, err = v.expectLink(&t); err != nil {
+		return nil, err
+	}
+	p.Actions = v.settleActions(view)
 	if view.NeedsAgent, err = v.withoutControl(); view.NeedsAgent != nil || err != nil {
 		return p, err
 	}
@@ -69,10 +74,10 @@ func taskPage(v *visit) (*page, error) {
 	}
 	if can.Retry != engine.NoRetry && v.may(http.MethodPost, v.api("commands", "retry-task")) {
 		retry := action{Label: "Retry…", Icon: "rotate-cw", URL: v.here() + "/retry"}
-		if t.State == task.Failure && (len(view.Retries) == 0 || view.Retries[0].Tone == "bad") {
+		if t.State == task.Failure && !t.Settled && (len(view.Retries) == 0 || view.Retries[0].Tone == "bad") {
 			retry.Tone = "primary"
 		}
-		p.Actions = append(p.Actions, retry)
+		p.Actions = slices.Insert(p.Actions, 0, retry)
 	}
 	if can.Cancel && !task.Terminal(t.State) && v.may(http.MethodPost, v.api("commands", "cancel-task")) {
 		p.Actions = append(p.Actions, action{Label: "Cancel task…", Icon: "x", Tone: "danger", URL: v.here() + "/cancel"})
@@ -236,10 +241,12 @@ func retryError(text *string) string {
 	return sentence(text)
 }
 
-// taskRetries leaves out a refusal for want of arguments once another retry has followed it.
+// taskRetries leaves out a refusal for want of arguments once another retry has followed it, and an unconfirmed retry once a later
+// one has succeeded.
 func taskRetries(retries []*shape.TaskRetry) (out []taskRetryView) {
 	for i, r := range retries {
-		if i > 0 && command.LacksArguments(plain(r.Error)) {
+		hasSucceeded := func(later *shape.TaskRetry) bool { return plain(later.NewTaskState) == task.Success }
+		if i > 0 && command.LacksArguments(plain(r.Error)) || r.Unconfirmed && r.SucceededAs == "" && slices.ContainsFunc(retries[:i], hasSucceeded) {
 			continue
 		}
 		shown := taskRetryView{TaskRetry: r, Label: retryLabel(r), Tone: tone(r.Status), Reason: retryError(r.Error)}
@@ -248,6 +255,9 @@ func taskRetries(retries []*shape.TaskRetry) (out []taskRetryView) {
 		}
 		if r.Unconfirmed { // "bad" would invite another retry
 			shown.Tone = "waits"
+		}
+		if r.SucceededAs != "" {
+			shown.Tone = "good"
 		}
 		out = append(out, shown)
 	}

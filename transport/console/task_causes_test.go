@@ -53,7 +53,7 @@ func TestCeleryTasksSayWhatTheyAre(t *testing.T) {
 	}
 	r.get(at + "missing").shows("does not know a task of this name")
 	r.get(at + "expired").shows("Expired before a worker could start it.")
-	r.get(tasksAt+"?state=revoked").shows("expired expired", "revoked revoked")
+	r.get(tasksAt+"?state=revoked").shows("expired [1] expired", "revoked [1] revoked")
 	r.get(at + "revoked").shows("Cancelled.")
 	r.get(at + "tagged").shows("Tags billing eu")
 	r.report("started", "celery:late", map[string]any{})

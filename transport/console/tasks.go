@@ -25,12 +25,15 @@ func taskRoutes() []route {
 		show(one, taskPage),
 		dialog(one+"/retry", retryTaskForm),
 		dialog(one+"/cancel", cancelTaskForm),
+		act(one+"/settle", settleTask("settle", "unsettle")),
+		act(one+"/unsettle", settleTask("unsettle", "settle")),
+		dialog(one+"/expect", expectTaskForm),
 	}
 }
 
-// taskFilterNames are the same in the URL, in the API's query, on the command line and, but for undone, in a bulk retry.
+// taskFilterNames are the same in the URL, in the API's query, on the command line and, but for the last two, in a bulk retry.
 var taskFilterNames = []string{"state", "words", "search", "containing", "name", "queue", "worker", "priority", "failure", "since", "until", "time",
-	"undone"}
+	"undone", "bulk_retry"}
 
 type tasksView struct {
 	Filters  filters
@@ -115,7 +118,7 @@ func tasksPage(v *visit) (*page, error) {
 		line = append(line, "--sort", "slowest")
 	}
 	p := &page{View: "tasks", Data: &view, Title: "Tasks", Lead: view.lead(failed), CLI: v.cli(line...), Live: !view.Scan.Costly}
-	if view.Selected != "" {
+	if view.Selected != "" && !chosen.Has("bulk_retry") {
 		label := "Retry all that match…"
 		if len(chosen) == 0 {
 			label = "Retry all failed…"
@@ -148,6 +151,9 @@ func (v *visit) taskRow(t shape.TaskBrief) taskRow {
 			row.Note = "May not have run"
 		}
 	}
+	if t.Settled {
+		row.Note = strings.TrimSuffix("Settled · "+row.Note, " · ")
+	}
 	if state == task.Started {
 		if row.Running = instant(t.StartedAt); t.WorkerOffline {
 			row.Note = "Its worker is offline"
@@ -178,8 +184,12 @@ func badgeOfFilter(word string) string {
 // inAPIWords returns the filters with the state as the API takes it.
 func inAPIWords(filters url.Values) url.Values {
 	filters = maps.Clone(filters)
-	if filters.Has("state") {
-		filters.Set("state", task.FilterState(filters.Get("state")))
+	switch word := filters.Get("state"); word {
+	case "":
+	case task.Started:
+		filters.Set("state", task.NotLost)
+	default:
+		filters.Set("state", task.FilterState(word))
 	}
 	return filters
 }
@@ -247,8 +257,11 @@ func (v *visit) taskFilters() (filters, error) {
 	if v.value("sort") == "slowest" && v.value("since") == "" {
 		v.Form.Set("since", "24h")
 	}
-	group := oneOf("failure", "Failure")
-	group.Options = append(group.Options, option{Value: v.value("failure"), Label: short(v.value("failure"))})
+	linked := func(name, label string) field {
+		f := oneOf(name, label)
+		f.Options = append(f.Options, option{Value: v.value(name), Label: short(v.value(name))})
+		return f
+	}
 	timeOf := field{Name: "time", Label: "Time of", Kind: "select",
 		Options: []option{{Label: "Arrival"}, {Value: task.TimeActivity, Label: "Activity"}, {Value: task.TimeFinished, Label: "Finish"}}}
 	if v.value("since")+v.value("until")+v.value("time") == "" {
@@ -256,7 +269,7 @@ func (v *visit) taskFilters() (filters, error) {
 	}
 	fields = append(fields, v.periodFilter(sinceFilter())...)
 	fields = append(fields, timeOf)
-	for _, rare := range []field{oneOf("priority", "Priority", task.Priorities()...), group} {
+	for _, rare := range []field{oneOf("priority", "Priority", task.Priorities()...), linked("failure", "Failure"), linked("bulk_retry", "Bulk retry")} {
 		if v.value(rare.Name) != "" {
 			fields = append(fields, rare)
 		}
@@ -281,7 +294,7 @@ func taskFilterFlags(chosen url.Values) (flags []any) {
 			flags = append(flags, "--undone="+chosen.Get(name))
 			continue
 		}
-		flags = append(flags, "--"+name, chosen.Get(name))
+		flags = append(flags, "--"+strings.ReplaceAll(name, "_", "-"), chosen.Get(name))
 	}
 	return flags
 }
@@ -291,7 +304,18 @@ func retryLabel(r *shape.TaskRetry) string {
 	if r == nil {
 		return ""
 	}
-	switch by := clip(40, retrier(r)); command.Status(r.Status) {
+	switch r.SucceededAs {
+	case "":
+	case r.TaskID:
+		return "Retry succeeded"
+	default:
+		return "Retry seems to have succeeded"
+	}
+	status := command.Status(r.Status)
+	if r.NewTaskID != nil { // a late result, or the end of the run, has confirmed it
+		status = command.Completed
+	}
+	switch by := clip(40, retrier(r)); status {
 	case command.Completed:
 		return "Retried by " + by
 	case command.Pending, command.Dispatched:

@@ -39,9 +39,10 @@ func TestLostTasksInTheConsole(t *testing.T) {
 	r.answerWith("reconcile_task", running)
 	r.s.Eventually("a task is lost", func() bool { return r.s.Count(`SELECT count(lost_at) FROM tasks`) == 1 })
 	r.get("/").shows("1 task was lost", "shop.export, on web@vm")
-	if p := r.get(tasksAt).shows("Started 2", "Lost 1", "runs · Its worker is offline"); strings.Count(p.html, `data-ago="elapsed"`) != 1 {
+	if p := r.get(tasksAt).shows("Started 1", "Lost 1", "runs · Its worker is offline"); strings.Count(p.html, `data-ago="elapsed"`) != 1 {
 		t.Error("the running task alone must show its elapsed time")
 	}
+	r.get(tasksAt + "?state=started").shows("1 matching task").lacks("gone")
 	r.get(tasksAt+"?state=lost").shows("1 matching task", "Retry all that match")
 	r.get(tasksAt+"/celery/gone").shows("It is lost: its worker web@vm was restarted", "acks_late")
 	r.get(tasksAt + "/celery/gone/retry").shows("acks_late")

@@ -178,6 +178,15 @@ type workerData struct {
 	MayAdd, MayRemove bool // a queue
 }
 
+// IsGone reports whether it has stopped without a known shutdown.
+func (d *workerData) IsGone() bool {
+	switch agent.EndReason(plain(d.OfflineReason)) {
+	case agent.EndConnectionLost, agent.EndNoHeartbeat, agent.EndNotReconnected, agent.EndInGap:
+		return true
+	}
+	return false
+}
+
 // RunsAllStarted reports whether the tasks that it has started and not ended may all be running.
 func (d *workerData) RunsAllStarted() bool {
 	return d.State == "online" && !slices.ContainsFunc(d.Started.Items, func(t shape.Task) bool { return t.LostAt != nil || t.Orphaned })

@@ -212,3 +212,14 @@ func TestALostTaskIsNotListedAsRunning(t *testing.T) {
 	s.CeleryWorker(m, "zeta")
 	signedIn(t, s, "viewer").get("/p/default/workers/zeta").shows("Tasks without a result", "pdf.render").lacks("Running tasks")
 }
+
+func TestADeadWorkersPageHasANextStep(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t)
+	d, viewer := deployment{t, s, s.CeleryWorker(s.Mint("web"), "zeta")}, signedIn(t, s, "viewer")
+	d.report(d.ended("failed", "pdf.render", "zeta", 0))
+	viewer.get("/p/default/workers/zeta").lacks("start it again")
+	s.Abort(d.ws)
+	page := viewer.get("/p/default/workers/zeta").shows("Its connection was lost", "start it again")
+	viewer.get(page.addressOf("the work that it left undone")).shows("1 matching task", "pdf.render")
+}

@@ -55,7 +55,8 @@ type BulkRetry struct {
 	Unconfirmed int // of Failed: see command.Command.Unconfirmed
 
 	// Only Get and List count these.
-	Outcomes task.OutcomeCounts // of Total
+	Outcomes     task.OutcomeCounts // of Total
+	RetriedLater task.OutcomeCounts // those of them whose task a later retry has taken up
 	task.StepCounts
 
 	IsOpen     bool

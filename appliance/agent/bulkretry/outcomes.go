@@ -10,8 +10,15 @@ import (
 
 // readOutcomes counts what has become of the tasks.
 func (b *BulkRetry) readOutcomes(tx store.Reader) error {
-	work, err := b.work(tx)
-	b.Outcomes = task.OutcomeCounts{}
+	ids, err := bulkRetryTaskIDs(tx, b.No)
+	if err != nil {
+		return err
+	}
+	work, overtaken, err := b.ownWork(tx, ids, 1, len(ids))
+	b.Outcomes, b.RetriedLater = task.OutcomeCounts{}, task.OutcomeCounts{}
+	for _, w := range overtaken {
+		b.RetriedLater[w.Outcome]++
+	}
 	for _, w := range work {
 		b.Outcomes[w.Outcome]++
 		b.StepCounts.AddWork(w)
@@ -19,7 +26,21 @@ func (b *BulkRetry) readOutcomes(tx store.Reader) error {
 	return err
 }
 
-// work returns the outcomes of all tasks, by position.
+// ownWork returns the outcomes of tasks between two positions, which later retries do not change.
+func (b *BulkRetry) ownWork(tx store.Reader, ids []string, first, last int) (work []task.Work, overtaken map[string]task.Work, err error) {
+	if work, err = task.WorkOf(tx, b.ProjectNo, b.Engine, ids, b.CommandNo); err != nil {
+		return nil, nil, err
+	}
+	overtaken, err = selectOvertaken(tx, b, first, last)
+	for i, id := range ids {
+		if own, found := overtaken[id]; found {
+			work[i] = own
+		}
+	}
+	return work, overtaken, err
+}
+
+// work returns what has become of all tasks by now, counting later retries, by position.
 func (b *BulkRetry) work(tx store.Reader) ([]task.Work, error) {
 	ids, err := bulkRetryTaskIDs(tx, b.No)
 	if err != nil {
@@ -45,7 +66,7 @@ func (b *BulkRetry) tasks(tx store.Reader, f TaskFilter, after, limit int) (foun
 		for i := range rows {
 			ids[i] = rows[i].TaskID
 		}
-		work, err := task.WorkOf(tx, b.ProjectNo, b.Engine, ids, b.CommandNo)
+		work, _, err := b.ownWork(tx, ids, rows[0].Position, rows[len(rows)-1].Position)
 		if err != nil {
 			return nil, err
 		}

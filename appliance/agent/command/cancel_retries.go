@@ -26,6 +26,9 @@ func (c *Commands) OnCancel(h CancelHook) { c.onCancel = h }
 // CancelledByUser is why the retry of a cancelled task is not sent.
 const CancelledByUser = "a user cancelled the task"
 
+// SettledByUser is the same for a settled task.
+const SettledByUser = "a user settled the task"
+
 // taskOf is the task that the payload of a cancel or a single retry names.
 func taskOf(cmd Command, payload rawjson.Value) task.RetryTarget {
 	return task.RetryTarget{ProjectNo: cmd.ProjectNo, Engine: payloadEngine(payload), TaskID: stringOf(payload.Get("task_id"))}

@@ -258,7 +258,7 @@ func (c *Commands) issue(tx *store.Tx, p access.Principal, d *draft, target Agen
 		return Issued{}, err
 	}
 	if cmd.rerunsTasks() { // only a user's choice gets this far with a cancelled task
-		if err := task.LiftCancels(tx, cmd.No); err != nil {
+		if err := cmp.Or(task.LiftCancels(tx, cmd.No), task.Unsettle(tx, cmd.No)); err != nil {
 			return Issued{}, err
 		}
 	}

@@ -77,6 +77,8 @@ func childObstacle(tx store.Reader, t task.RetryTarget, parentNo, childNo int64)
 	switch {
 	case err != nil:
 		return "", err
+	case all.Settled:
+		return SettledByUser, nil
 	case all.ByBulkOrRule, later.Retried, later.InProgress, skip.Retried && (all.Retried || all.InProgress || all.SentAgain):
 		return retriedWhileWaiting, nil
 	case later.Unconfirmed, skip.Unconfirmed && all.Unconfirmed:

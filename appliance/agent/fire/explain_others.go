@@ -116,6 +116,8 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 		e.Summary = "It is late. " + s.WhyOverdue()
 	case doubled != nil:
 		e.Summary = "It runs more than once. " + doubled.Why()
+	case s.OnlyExpects():
+		e.Summary = "Signalbox does not send its task, and raises an alert if it stops coming."
 	case !s.Ours():
 		e.Summary = "It belongs to the scheduler " + s.Scheduler + ", so Signalbox does not run it."
 	case s.NextRunAt == nil:
@@ -143,7 +145,7 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 		e.say("No worker has reported its task yet. Once one has, a run that does not come raises an alert.")
 	}
 	// The scheduler of a reported schedule exists, even if the agent's latest process does not list it.
-	if w := unowned(s.Scheduler, agents); !s.Ours() && !s.Reported() && w != "" {
+	if w := unowned(s.Scheduler, agents); !s.Ours() && !s.Reported() && !s.OnlyExpects() && w != "" {
 		e.Sentences.Add(w)
 	}
 	if n := len(last); n > 0 {

@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/schedule"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/human"
 	"signalbox/store"
 )
@@ -20,8 +21,11 @@ func (f *Fires) Warnings(ctx context.Context, projectNo int64, schedules ...sche
 		return out, nil
 	}
 	var agents []agentView
+	var names task.KnownNames
 	err := f.st.View(ctx, func(tx store.Reader) (err error) {
-		agents, err = views(tx, projectNo)
+		if agents, err = views(tx, projectNo); err == nil {
+			names, err = task.SelectKnownNames(tx, projectNo)
+		}
 		return err
 	})
 	if err != nil {
@@ -34,6 +38,10 @@ func (f *Fires) Warnings(ctx context.Context, projectNo int64, schedules ...sche
 	}
 	for i := range schedules {
 		s := &schedules[i]
+		warn(names.Doubt(s.Engine, s.TaskName, s.OnlyExpects()))
+		if s.OnlyExpects() {
+			continue
+		}
 		if !s.Ours() {
 			warn(unowned(s.Scheduler, agents))
 			continue

@@ -99,6 +99,11 @@ func (w *Watch) readTasks(ctx context.Context, cursor *int64, upTo int64, names 
 func recordRuns(tx *store.Tx, seen []sighting, byTask map[string][]*schedule.Schedule) error {
 	newest := map[int64]sighting{} // by schedule
 	for _, t := range seen {
+		for _, s := range byTask[t.name] {
+			if s.OnlyExpects() && s.ProjectNo == t.projectNo && s.Engine == t.engine { // its tasks may be many, so it lists no runs
+				newest[s.No] = t
+			}
+		}
 		senders, certain := possibleSenders(t, byTask[t.name])
 		for _, s := range senders {
 			newest[s.No] = t
@@ -134,7 +139,9 @@ func recordRuns(tx *store.Tx, seen []sighting, byTask map[string][]*schedule.Sch
 // them, the task only keeps their alerts away: agents mask and convert arguments, so it may be a run all the same. It is not one
 // of a schedule whose runs have been recognised before, if its arguments came whole.
 func possibleSenders(t sighting, named []*schedule.Schedule) (senders []*schedule.Schedule, certain bool) {
-	all := slices.DeleteFunc(slices.Clone(named), func(s *schedule.Schedule) bool { return s.ProjectNo != t.projectNo || s.Engine != t.engine })
+	all := slices.DeleteFunc(slices.Clone(named), func(s *schedule.Schedule) bool {
+		return s.ProjectNo != t.projectNo || s.Engine != t.engine || s.OnlyExpects()
+	})
 	if t.args == nil && t.kwargs == nil { // some engines report none
 		return all, len(all) == 1
 	}

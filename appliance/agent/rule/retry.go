@@ -153,6 +153,8 @@ func (t turn) settled(status task.RetryStatus) (string, error) {
 		return "it is or may be a step of a workflow", nil
 	case t.run.Engine != "celery" && !now.finishedAt.Equal(t.run.failedAt): // late copies can redate a Celery task's end
 		return "the task has failed again since", nil
+	case status.Settled:
+		return command.SettledByUser, nil
 	case status.Cancelled:
 		return command.CancelledByUser, nil
 	case status.State() == task.TaskReturned:

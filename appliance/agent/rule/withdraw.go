@@ -56,5 +56,8 @@ func (t turn) endCancelled() error {
 	if t.run.Action == Retry && status.Cancelled {
 		return t.end(Skipped, command.CancelledByUser)
 	}
+	if t.run.Action == Retry && status.Settled {
+		return t.end(Skipped, command.SettledByUser)
+	}
 	return t.end(Skipped, "somebody cancelled its command")
 }

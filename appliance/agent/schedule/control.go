@@ -47,6 +47,9 @@ func (s *Schedules) Trigger(ctx context.Context, who access.Principal, projectNo
 				return err
 			}
 		}
+		if row.OnlyExpects() {
+			return fault.New(fault.Conflict, "this schedule only expects its task: send it from your application")
+		}
 		if !row.IsEnabled {
 			return fault.New(fault.Conflict, "the schedule is disabled: enable it first")
 		}

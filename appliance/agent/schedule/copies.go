@@ -14,7 +14,7 @@ const copyReason = "it was imported from another scheduler, which may still run 
 // arguments of another scheduler's.
 func (in *Import) isCopy(s *Schedule) bool {
 	isOriginal := func(o Schedule) bool {
-		return !o.Ours() && o.IsEnabled && o.Engine == s.Engine && o.TaskName == s.TaskName && s.SendsArguments(o.Args, o.Kwargs)
+		return o.hasOtherScheduler() && o.IsEnabled && o.Engine == s.Engine && o.TaskName == s.TaskName && s.SendsArguments(o.Args, o.Kwargs)
 	}
 	return s.Ours() && (in.Declared && strings.HasPrefix(s.Source, "imported_") || slices.ContainsFunc(in.stored, isOriginal))
 }

@@ -31,7 +31,7 @@ func possibleSchedulers(tx store.Reader, projectNo int64) ([]liveProcess, error)
 func soleSenders(tx store.Reader, projectNo int64) ([]Schedule, error) {
 	return querySchedules(tx, `SELECT `+scheduleColumns+fromSchedules+` WHERE s.project_no = ?1 AND s.scheduler = ?2 AND s.total_runs > 1
 		AND s.schedule_no IN (SELECT min(schedule_no) FROM schedules WHERE project_no = ?1 AND is_enabled = 1 AND deleted_at IS NULL
-			GROUP BY engine, task_name, args, kwargs HAVING count(*) = 1)`+LiveSchedule+` ORDER BY s.name`, projectNo, celeryBeat)
+			AND scheduler <> '`+External+`' GROUP BY engine, task_name, args, kwargs HAVING count(*) = 1)`+LiveSchedule+` ORDER BY s.name`, projectNo, celeryBeat)
 }
 
 // latestRuns returns when workers received them, oldest first.

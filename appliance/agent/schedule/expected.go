@@ -93,8 +93,16 @@ func (s *Schedule) period() (every time.Duration, ok bool) {
 	return every, err == nil
 }
 
-// AwaitsFirstRun reports whether it is an entry of Celery beat whose task no worker has reported yet.
-func (s *Schedule) AwaitsFirstRun() bool { return s.fromBeat() && s.SeenAt == nil }
+// AwaitsFirstRun reports whether it is an entry of Celery beat, or an expected task, that no worker has reported yet.
+func (s *Schedule) AwaitsFirstRun() bool { return (s.fromBeat() || s.OnlyExpects()) && s.SeenAt == nil }
+
+// Sender names who sends the schedule's task.
+func Sender(scheduler string) string {
+	if scheduler == External {
+		return "whatever sends the task"
+	}
+	return scheduler
+}
 
 // Unmonitored reports whether a missing run of another scheduler would go unnoticed, because nothing says when it is due.
 func (s *Schedule) Unmonitored(now time.Time) bool {
@@ -109,10 +117,10 @@ func (s *Schedule) WhyOverdue() string {
 		return "No worker has reported a run since the one of " + due + ". Check that an agent is online and that a worker consumes its queue."
 	case s.FirstRunDue:
 		return "Its first run was expected by " + due + ", and no worker has reported " + s.TaskName +
-			". Check that " + s.Scheduler + " is running, and that a worker consumes the queue and reports its tasks."
+			". Check that " + Sender(s.Scheduler) + " is running, and that a worker consumes the queue and reports its tasks."
 	case s.SeenAt == nil:
 		return s.Scheduler + " planned a run for " + due + " and has not reported a later one. Check that it is running."
 	}
 	return "A run was expected by " + due + ", and no worker has reported " + s.TaskName + " since " + s.SeenAt.UTC().Format(time.RFC3339) +
-		". Check that " + s.Scheduler + " is running and that a worker consumes the queue."
+		". Check that " + Sender(s.Scheduler) + " is running and that a worker consumes the queue."
 }

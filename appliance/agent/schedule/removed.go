@@ -87,6 +87,9 @@ func (s *Schedule) replacedAmong(removed []*Removed) []*Removed {
 
 // mayReplace reports whether s is r in another scheduler, or is a new entry. One that ran beside r does other work.
 func (s *Schedule) mayReplace(r *Removed) bool {
+	if s.OnlyExpects() {
+		return false
+	}
 	if s.Scheduler != r.Scheduler && (s.Name == r.Name || s.sameArguments(&r.Schedule)) {
 		return true
 	}

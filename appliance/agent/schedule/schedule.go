@@ -10,6 +10,9 @@ import (
 // external process's: they are never fired by us (agents G.6).
 const Own = "signalbox"
 
+// External stands for whoever sends a task that a user only expects. There is no scheduler to ask, and any arguments count.
+const External = "external"
+
 // Kind tells how an expression is read.
 type Kind string
 
@@ -67,6 +70,12 @@ func (s *Schedule) Reported() bool { return s.ReportedBy != nil }
 
 // Ours reports whether the schedule is fired here.
 func (s *Schedule) Ours() bool { return s.Scheduler == Own }
+
+// OnlyExpects reports whether it is a user's record of the scheduler External.
+func (s *Schedule) OnlyExpects() bool { return s.Scheduler == External && !s.Reported() }
+
+// hasOtherScheduler reports whether changes have to be asked of that scheduler.
+func (s *Schedule) hasOtherScheduler() bool { return !s.Ours() && !s.OnlyExpects() }
 
 // MisfireReason says why slots were passed over.
 type MisfireReason string

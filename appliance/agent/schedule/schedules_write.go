@@ -57,7 +57,7 @@ func (s *Schedules) create(tx *store.Tx, who access.Principal, p access.Project,
 
 // allowed applies the project's list of schedulers (agents A.1). Ours is part of the appliance and needs no leave.
 func allowed(p access.Project, scheduler string) error {
-	if scheduler == Own || p.AllowedSchedulers == nil {
+	if scheduler == Own || scheduler == External || p.AllowedSchedulers == nil {
 		return nil
 	}
 	if slices.Contains(p.AllowedSchedulers, scheduler) {
@@ -91,7 +91,7 @@ func (s *Schedules) update(ctx context.Context, who access.Principal, projectNo 
 		if err := row.sealArguments(s.opts.Arguments, &before); err != nil {
 			return err
 		}
-		if !row.Ours() {
+		if row.hasOtherScheduler() {
 			row.IsEnabled = before.IsEnabled
 		}
 		if err := s.change(tx, who, before, &row, action); err != nil {
@@ -108,7 +108,7 @@ func (s *Schedules) update(ctx context.Context, who access.Principal, projectNo 
 			}
 			open.Waiting, open.Sent = left.Waiting, left.Sent
 		}
-		if out, err = show(tx, row); err == nil && !row.Ours() && patch.IsEnabled != nil {
+		if out, err = show(tx, row); err == nil && row.hasOtherScheduler() && patch.IsEnabled != nil {
 			out.Asked, err = s.askToSwitch(tx, who, &row, *patch.IsEnabled)
 		}
 		out.OpenRuns = open
@@ -204,7 +204,7 @@ func (s *Schedules) Delete(ctx context.Context, who access.Principal, projectNo 
 		if err != nil {
 			return err
 		}
-		if row.Ours() || forget {
+		if !row.hasOtherScheduler() || forget {
 			return s.delete(tx, who, &row)
 		}
 		if row.Reported() {

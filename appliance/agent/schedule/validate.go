@@ -158,7 +158,10 @@ func (s *Schedule) validate() error {
 	if err := s.checkArguments(); err != nil {
 		return err
 	}
-	if !s.Ours() { // its adapter knows what it can do
+	if s.OnlyExpects() && s.Kind != Cron && s.Kind != Interval {
+		return fault.Field("kind", "must be cron or interval for a task that is only expected")
+	}
+	if s.hasOtherScheduler() { // its adapter knows what it can do
 		if s.Kind != Cron && s.Kind != Interval && s.Kind != Clocked && s.Kind != Solar {
 			return fault.Field("kind", "must be cron, interval, clocked or solar")
 		}

@@ -37,6 +37,7 @@ type Brief struct {
 	ActiveAt   time.Time     // see SQLActiveAt
 	Retry      *RetryCommand // of a failed or lost task: see LatestRetry
 	Expired    bool          // see Task
+	Settled    bool          // see Task
 	Undone     UndoneAs      // see Task
 	Running
 }
@@ -55,6 +56,7 @@ type RetryCommand struct {
 	Exact        bool   // see RetryMethod
 	OfStep       bool   // it is not exact, and SQLIsStep holds for the original
 	Unconfirmed  bool   // see RetryUnconfirmed
+	SucceededAs  string // see succeededAs
 	IssuedAt     time.Time
 	NewTaskID    string // "" until the agent names it
 	NewTaskState string // "" until an event tells of it

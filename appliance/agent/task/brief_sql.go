@@ -25,14 +25,14 @@ THEN CAST(e.payload ->> 'exception_message' AS TEXT) END FROM events e WHERE e.t
 
 	sqlBrief = `SELECT t.id, t.engine, t.task_id, t.name, coalesce(t.queue, ''), t.state, coalesce(t.worker_name, ''), ` + sqlException + `,
 ` + sqlRuntime + `, t.received_at, t.started_at, t.created_at, ` + SQLActiveAt + `,
-` + SQLArguments + `, ` + sqlRunning + `, ` + SQLIsExpired + ` FROM tasks t`
+` + SQLArguments + `, ` + sqlRunning + `, ` + SQLIsExpired + `, ` + sqlSettled + ` FROM tasks t`
 )
 
 func scanBrief(row *store.Row) (b Brief, err error) {
 	var class, message string
 	var received, started sql.NullInt64
 	err = row.Scan(&b.ID, &b.Engine, &b.TaskID, &b.Name, &b.Queue, &b.State, &b.Worker, &class, &message, &b.RuntimeMS, &received, &started,
-		&b.CreatedAt, &b.ActiveAt, &b.Arguments, &b.LostAt, &b.LostReason, &b.Orphaned, &b.WorkerOffline, &b.Expired)
+		&b.CreatedAt, &b.ActiveAt, &b.Arguments, &b.LostAt, &b.LostReason, &b.Orphaned, &b.WorkerOffline, &b.Expired, &b.Settled)
 	b.Exception, b.Arguments = truncate.Runes(Headline(WithMessage(class, message)), briefChars), truncate.Excerpt(b.Arguments, briefChars)
 	b.ReceivedAt, b.StartedAt = optionalTime(received), optionalTime(started)
 	return b, err

@@ -168,6 +168,9 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 	if note := e.cancel.note(&e.Task); note != "" {
 		e.say("%s", note)
 	}
+	if e.retries.Settled {
+		e.say("A user has settled it, so rules and bulk retries skip it.")
+	}
 	if e.retries.Cancelled && e.Task.State == Failure {
 		e.say("A user cancelled it, or the task that it is a retry of, so rules and bulk retries skip it.")
 	}

@@ -137,7 +137,9 @@ func (f *Filter) labels() (labels []string) {
 }
 
 // hasStateLabel is false for the states that select a part of another's label.
-func (f *Filter) hasStateLabel() bool { return f.State != MayNotHaveRun && f.State != AllLost }
+func (f *Filter) hasStateLabel() bool {
+	return f.State != MayNotHaveRun && f.State != AllLost && f.State != NotLost
+}
 
 // labelsOfTask are those of the task whose values the filter names, without its failure groups.
 func (f *Filter) labelsOfTask() []string {

@@ -33,6 +33,10 @@ ELSE t.state END`
 	sqlOnceLost = `SELECT id FROM tasks INDEXED BY tasks_lost WHERE project_no = ? AND lost_at IS NOT NULL`
 	sqlOfGroup  = `SELECT x.id FROM failures f CROSS JOIN events e ON e.event_no = f.event_no
 CROSS JOIN tasks x ON x.task_no = e.task_no WHERE f.failure_group_no = ` + sqlGroupNo
+	sqlOfBulkRetry = `WITH RECURSIVE member (project_no, engine, task_id) AS (SELECT b.project_no, b.engine, r.task_id FROM commands c
+CROSS JOIN bulk_retries b USING (command_no) CROSS JOIN bulk_retry_tasks r USING (bulk_retry_no) WHERE c.id = ?
+UNION SELECT project_no, engine, x.new_task_id FROM member CROSS JOIN task_retries x USING (project_no, engine, task_id))
+SELECT x.id FROM member CROSS JOIN tasks x USING (project_no, engine, task_id)`
 )
 
 // edgeOf runs a query for the time and id of a stretch's last row; zero when the list ends before it.

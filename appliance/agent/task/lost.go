@@ -27,13 +27,18 @@ const (
 // MayNotHaveRun selects, in place of a state, the Unknown tasks that were never seen starting, or whose next attempt is lost.
 const MayNotHaveRun = "may_not_have_run"
 
+// NotLost selects, in place of a state, the other started tasks.
+const NotLost = "running"
+
 // FilterStates lists what a filter accepts as a state.
-func FilterStates() []string { return append(States(), AllLost, Lost, Orphaned, MayNotHaveRun) }
+func FilterStates() []string {
+	return append(States(), AllLost, Lost, Orphaned, MayNotHaveRun, NotLost)
+}
 
 // StoredState is the state of the tasks that a filter's state selects.
 func StoredState(state string) string {
 	switch state {
-	case Lost, Orphaned, AllLost:
+	case Lost, Orphaned, AllLost, NotLost:
 		return Started
 	case MayNotHaveRun:
 		return Unknown

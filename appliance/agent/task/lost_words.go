@@ -45,13 +45,16 @@ func FilterWord(state string) string {
 	return state
 }
 
-// CountWord adds up the counts of the states that are shown with the word.
+// CountWord adds up the counts of the states that are shown with the word. The API counts lost tasks under started too.
 func CountWord(counts map[string]int64, word string) int64 {
-	state := FilterState(word)
-	if state == AllLost {
+	switch state := FilterState(word); state {
+	case AllLost:
 		return counts[Lost] + counts[Orphaned]
+	case Started:
+		return counts[Started] - counts[Lost] - counts[Orphaned]
+	default:
+		return counts[state]
 	}
-	return counts[state]
 }
 
 // ShownStates lists the words under which tasks are counted.

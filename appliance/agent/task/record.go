@@ -57,6 +57,8 @@ type Task struct {
 
 	// PriorityReported tells a "normal" that an event carried from the one that stands for no priority.
 	PriorityReported bool
+	// Settled is set by reads only; see Records.SetSettled.
+	Settled bool
 
 	// Derived when the task is read, as for a Brief.
 	Error     string // one line with class and message

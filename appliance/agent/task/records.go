@@ -56,6 +56,7 @@ type Filter struct {
 	Queue      string
 	Worker     string
 	Failure    uuid.UUID // it failed in this group of failures, and is failed still
+	BulkRetry  uuid.UUID // it is in this bulk retry, or retries of such a task have made it
 	Since      time.Time // inclusive
 	Until      time.Time // exclusive
 	Time       string    // what Since and Until apply to; "" is TimeSeen

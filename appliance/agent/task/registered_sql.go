@@ -9,3 +9,14 @@ func selectRegistered(tx store.Reader, projectNo int64) ([]Registered, error) {
 	}, `SELECT w.engine, t.value, count(*) FROM workers w, json_each(w.report, '$.tasks') t
 		WHERE w.project_no = ? AND w.state = 'online' AND t.type = 'text' AND t.value <> '' GROUP BY 2, 1 ORDER BY 2, 1`, projectNo)
 }
+
+func selectRecentNames(tx store.Reader, projectNo int64) (map[string][]string, error) {
+	names := map[string][]string{}
+	return names, store.Each(tx, func(row *store.Row) error {
+		var engine, name string
+		err := row.Scan(&engine, &name)
+		names[engine] = append(names[engine], name)
+		return err
+	}, `SELECT DISTINCT engine, name FROM (SELECT engine, name FROM tasks WHERE project_no = ? ORDER BY id DESC LIMIT ?) ORDER BY name`,
+		projectNo, namesAmong)
+}

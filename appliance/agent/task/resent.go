@@ -153,6 +153,22 @@ func (t RetryTarget) IsResentDuring(tx store.Reader, parentNo int64) (bool, erro
 	return resent[t] >= MaybeResent, err
 }
 
+// succeededAs finds what an unconfirmed retry of that time has led to: the success of the task itself or, since the id of a new task
+// is unknown, of one with the same arguments. It returns that task's id, or "".
+func (t RetryTarget) succeededAs(tx store.Reader, retriedAt time.Time) (string, error) {
+	c, err := selectCall(tx, t)
+	if err != nil {
+		return "", store.NoRowIsZero(err)
+	}
+	successes, err := selectSuccessesSince(tx, c, retriedAt)
+	for _, s := range successes {
+		if s.id == c.id || c.isDistinctive() && s.arguments == c.arguments && !s.isRetry {
+			return s.TaskID, err
+		}
+	}
+	return "", err
+}
+
 var digits = regexp.MustCompile(`[0-9]+`)
 
 // clue is a part of the arguments that every form of them contains; "" if there is none.

@@ -1,6 +1,10 @@
 package task
 
-import "signalbox/store"
+import (
+	"time"
+
+	"signalbox/store"
+)
 
 // How many of a project's tasks are compared with the failed ones.
 const (
@@ -73,4 +77,13 @@ func selectCallsDuring(tx store.Reader, c call, parentNo int64) ([]call, error) 
 		AND NOT EXISTS (SELECT 1 FROM task_retries x INDEXED BY task_retries_by_new_task CROSS JOIN commands k ON k.command_no = x.command_no
 		WHERE x.project_no = ?1 AND x.engine = t.engine AND x.new_task_id = t.task_id AND k.parent_no = ?3)`,
 		c.ProjectNo, maxLaterCalls, parentNo, c.Engine, c.name, c.clue())
+}
+
+// selectSuccessesSince lists those of the call itself, and of the calls like it that arrived next after a time.
+func selectSuccessesSince(tx store.Reader, c call, since time.Time) ([]call, error) {
+	return store.All(tx, scanCall, sqlCall+`WHERE t.task_no IN (SELECT task_no FROM tasks WHERE project_no = ?1 AND id = ?2
+		UNION SELECT * FROM (SELECT task_no FROM tasks WHERE project_no = ?1 AND id >= ?3 ORDER BY id LIMIT ?4))
+		AND +t.engine = ?5 AND +t.name = ?6 AND t.state = 'success' AND t.updated_at >= ?7
+		AND instr(coalesce(t.args, '') || coalesce(t.kwargs, '') || ' ', ?8) > 0 ORDER BY +t.id`,
+		c.ProjectNo, c.id, firstTaskID(since), maxLaterCalls, c.Engine, c.name, since, c.clue())
 }

@@ -33,7 +33,13 @@ x.state = 'unconfirmed', EXISTS (SELECT 1 FROM tasks t WHERE ` + sqlRetryOfTask 
 
 // retriesOf lists the retries of a task, newest first.
 func retriesOf(tx store.Reader, projectNo int64, engine, taskID string, limit int) ([]RetryCommand, error) {
-	return store.All(tx, scanRetry, sqlRetriesOf, projectNo, engine, taskID, limit)
+	retries, err := store.All(tx, scanRetry, sqlRetriesOf, projectNo, engine, taskID, limit)
+	for i := 0; err == nil && i < len(retries); i++ {
+		if r := &retries[i]; r.Unconfirmed {
+			r.SucceededAs, err = RetryTarget{projectNo, engine, taskID}.succeededAs(tx, r.IssuedAt)
+		}
+	}
+	return retries, err
 }
 
 // LatestRetry finds the newest retry of a task; nil when it has none.

@@ -8,8 +8,8 @@ const SQLNamedRetry = `x.named_task_id = x.task_id`
 const sqlBeginRetry = `WITH RECURSIVE same_work (id) AS (SELECT ?3 UNION SELECT x.new_task_id FROM same_work w
 CROSS JOIN task_retries x ON x.project_no = ?1 AND x.engine = ?2 AND x.task_id = w.id WHERE +x.new_task_id IS NOT NULL
 AND NOT EXISTS (SELECT 1 FROM tasks t WHERE ` + sqlRetryOfTask + ` AND ` + sqlOfEarlierRun + `))
-INSERT INTO task_retries (project_no, engine, task_id, command_no, named_task_id, state, task_finished_at, task_received_at, is_exact)
-SELECT ?1, ?2, w.id, ?4, ?3, 'in_progress', s.finished_at, s.received_at, ?5 AND w.id = ?3
+INSERT INTO task_retries (project_no, engine, task_id, command_no, named_task_id, state, task_finished_at, task_received_at, is_exact, task_state)
+SELECT ?1, ?2, w.id, ?4, ?3, 'in_progress', s.finished_at, s.received_at, ?5 AND w.id = ?3, s.state
 FROM same_work w LEFT JOIN tasks s ON s.project_no = ?1 AND s.engine = ?2 AND s.task_id = w.id
 WHERE true ON CONFLICT DO UPDATE SET named_task_id = ?3 WHERE task_retries.task_id = ?3`
 

@@ -71,6 +71,7 @@ var skipReasons = map[RetryState]string{
 	TaskUnfinished:       "still waiting or running",
 	TaskSucceeded:        "that succeeded",
 	TaskCancelled:        "that a user cancelled",
+	TaskSettled:          "that a user settled",
 	TaskRedelivered:      "with acks_late or from a solo pool, which the broker delivers again unless it has lost its data",
 	TaskResent:           "for which a later task has the same name and arguments",
 	TaskMaybeResent:      "for which another task with matching arguments may be the same work",

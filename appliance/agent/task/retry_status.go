@@ -25,6 +25,7 @@ const (
 	TaskUnfinished RetryState = "unfinished" // it waits or runs, or its engine is retrying it
 	TaskSucceeded  RetryState = "succeeded"
 	TaskCancelled  RetryState = "cancelled" // by a user, who may have named a task whose retries led to it
+	TaskSettled    RetryState = "settled"   // see Records.SetSettled
 )
 
 // TaskRedelivered is a lost or orphaned task that may still run without a retry, because it was not acknowledged. It is not stored.
@@ -78,8 +79,9 @@ type RetryStatus struct {
 	BeforeRestore  bool
 	Unfinished     bool
 	Succeeded      bool
-	SentAgain      bool   // by its application, since it failed
-	Cancelled      bool   // see RetryTarget.MarkCancelled
+	SentAgain      bool // by its application, since it failed
+	Cancelled      bool // see RetryTarget.MarkCancelled
+	Settled        bool
 	Redelivered    bool   // see TaskRedelivered
 	RanAgain       bool   // see TaskRanAgain
 	Resend         Resend // no query sets it: see FindResent
@@ -106,6 +108,8 @@ func (s RetryStatus) State() RetryState { return s.SkipReason(SkipAll) }
 // SkipReason returns why a request leaves the task out, or NotRetried if it takes it.
 func (s RetryStatus) SkipReason(skip Skip) RetryState {
 	switch {
+	case s.Settled: // no option covers it
+		return TaskSettled
 	case skip.Retried && s.Retried:
 		return Retried
 	case skip.Retried && s.Held:
@@ -180,6 +184,7 @@ var retryWarnings = map[RetryState]string{
 	TaskUnfinished:   "This task has not ended. Retry it only if it is lost, or it runs twice.",
 	TaskSucceeded:    "This task succeeded. Retrying does its work a second time.",
 	TaskCancelled:    "A user cancelled this task. Retrying runs it all the same, and lifts the cancel.",
+	TaskSettled:      "A user has settled this task, so its work may be done already. Retrying runs it all the same.",
 	TaskRedelivered:  "This task was not acknowledged, as with acks_late or a solo pool, so the broker delivers it again. With a retry it may run twice.",
 	TaskResent:       "A later task has the same name and arguments. If that is the same work sent again, a retry does it twice.",
 	TaskMaybeResent:  "Another task with matching arguments may be the same work. " + checkForResend,
@@ -198,7 +203,7 @@ func (s RetryState) Warning() string { return retryWarnings[s] }
 
 // NeedsNoRetry reports whether the task itself has done its work, is still to do it, or is no longer wanted.
 func (s RetryState) NeedsNoRetry() bool {
-	return s == TaskUnfinished || s == TaskSucceeded || s == TaskCancelled
+	return s == TaskUnfinished || s == TaskSucceeded || s == TaskCancelled || s == TaskSettled
 }
 
 // NeverSkipped reports whether a task in this state is retried whatever the options.

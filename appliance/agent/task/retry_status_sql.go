@@ -75,26 +75,27 @@ AND EXISTS (SELECT 1 FROM events w WHERE w.task_no = t.task_no AND w.kind = v.ki
 	sqlPrefetched = `(t.engine = 'celery' AND t.state = 'received' AND t.started_at IS NULL OR ` + sqlOverdue + `) IS TRUE`
 
 	// sqlTakenUp holds when the state is neither none nor in doubt.
-	sqlTakenUp = `(` + sqlWaiting + ` OR ` + sqlHeld + ` OR ` + sqlSentAgain + ` OR ` + sqlCancelled + ` OR ` + sqlHasRetry + sqlSent + `))`
+	sqlTakenUp = `(` + sqlWaiting + ` OR ` + sqlHeld + ` OR ` + sqlSentAgain + ` OR ` + sqlCancelled + ` OR ` + sqlSettled + `
+OR ` + sqlHasRetry + sqlSent + `))`
 )
 
 // SQLRetryStatus selects the RetryStatus of the task t, for RetryStatus.Columns.
 const SQLRetryStatus = sqlWaiting + `, ` + sqlHeld + `, ` + sqlHasRetry + `x.state = 'in_progress'), ` + sqlHasRetry + `x.state = 'retried'), ` +
 	sqlHasRetry + `x.state = 'unconfirmed'), ` + sqlByBulkOrRule + `, ` + sqlBeforeRestore + `, ` + sqlUnfinished + `, t.state IS 'success', ` +
 	sqlSentAgain + `, ` + sqlCancelled + `, ` + sqlRedelivered + `, ` + sqlRanAgain + `, (` + sqlNotEnded + ` OR t.state = 'unknown') IS TRUE,
-t.started_at IS NOT NULL, (` + sqlJudged + `) IS TRUE, ` + sqlReturned + `, ` + sqlMaybeCancelled + `, ` + sqlPrefetched
+t.started_at IS NOT NULL, (` + sqlJudged + `) IS TRUE, ` + sqlReturned + `, ` + sqlMaybeCancelled + `, ` + sqlPrefetched + `, ` + sqlSettled
 
 // Columns returns what to scan a row into that ends with SQLRetryStatus.
 func (s *RetryStatus) Columns(before ...any) []any {
 	return append(before, &s.Waiting, &s.Held, &s.InProgress, &s.Retried, &s.Unconfirmed, &s.ByBulkOrRule, &s.BeforeRestore,
 		&s.Unfinished, &s.Succeeded, &s.SentAgain, &s.Cancelled, &s.Redelivered, &s.RanAgain, &s.NoEnd, &s.Started, &s.Missing,
-		&s.Returned, &s.MaybeCancelled, &s.Prefetched)
+		&s.Returned, &s.MaybeCancelled, &s.Prefetched, &s.Settled)
 }
 
 // A command can retry a task that no event has reported, so this has a row for any id.
 const sqlFromAnyTask = ` FROM (SELECT ?1 AS project_no, ?2 AS engine, ?3 AS task_id, s.state, s.created_at, s.received_at, s.started_at,
 s.finished_at, s.updated_at, s.task_no, s.backend_state, s.lost_run, s.lost_at, s.missing_at, s.ack_mode, s.worker_name, s.traceback,
-s.lost_reason, s.exception FROM (SELECT 1) LEFT JOIN tasks s ON s.project_no = ?1 AND s.engine = ?2 AND s.task_id = ?3) t`
+s.lost_reason, s.exception, s.settled_at FROM (SELECT 1) LEFT JOIN tasks s ON s.project_no = ?1 AND s.engine = ?2 AND s.task_id = ?3) t`
 
 // The WITH clause hides the other rows from every fragment.
 const sqlRetryStatusAmong = `WITH task_retries AS NOT MATERIALIZED

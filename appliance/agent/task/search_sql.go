@@ -14,11 +14,11 @@ import (
 func (s *taskSearch) startsFromFew() (bool, error) {
 	f := &s.filter
 	switch {
-	case f.ID != uuid.Nil:
+	case f.ID != uuid.Nil, f.BulkRetry != uuid.Nil:
 		return true, nil
 	case f.Failure != uuid.Nil:
 		return store.AtMost(s.tx, smallGroup, `SELECT 1 FROM failures WHERE failure_group_no = `+sqlGroupNo, f.Failure)
-	case f.State == Started:
+	case f.State == Started, f.State == NotLost:
 		return store.AtMost(s.tx, fewRows, sqlStarted)
 	case IsMissing(f.State):
 		return store.AtMost(s.tx, fewRows, sqlOnceLost, s.projectNo)
@@ -31,7 +31,7 @@ func (s *taskSearch) amongFew() store.Where {
 	switch {
 	case f.Failure != uuid.Nil:
 		q.And(`t.id IN (`+sqlOfGroup+`)`, f.Failure)
-	case f.State == Started:
+	case f.State == Started, f.State == NotLost:
 		q.And(`t.id IN (` + sqlStarted + `)`)
 	case IsMissing(f.State):
 		q.And(`t.id IN (`+sqlOnceLost+`)`, s.projectNo)

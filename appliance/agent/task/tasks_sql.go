@@ -131,7 +131,7 @@ func relinkEvents(tx *store.Tx, from, to int64) error {
 const sqlTaskSelect = `SELECT t.task_no, t.id, p.id, t.engine, t.task_id, t.name, t.queue, t.state, t.priority, t.priority_reported,
 t.args, t.kwargs, t.sealed, t.result, t.exception, t.traceback, t.retry_count, t.eta, t.received_at, t.started_at, t.finished_at, t.runtime_ms,
 t.worker_name, t.parent_task_id, t.root_task_id, t.tags, t.created_at, t.updated_at, ` + sqlRunning + `, ` + SQLIsExpired + `,
-` + sqlException + `, ` + sqlRuntime + `
+` + sqlException + `, ` + sqlRuntime + `, ` + sqlSettled + `
 FROM tasks t CROSS JOIN projects p ON p.project_no = t.project_no`
 
 // MatchTasks adds the conditions of a filter.
@@ -146,6 +146,9 @@ func matchColumns(q *store.Where, f Filter) {
 		q.And("t.state = 'failure'") // as a literal it may use the index of failures
 	case Lost, Orphaned, AllLost:
 		q.And("+" + sqlMissingAs[f.State]) // the plus keeps the planner on the index that gives the order
+	case NotLost:
+		q.Equal("t.state", Started)
+		q.And("(" + sqlJudged + ") IS NOT TRUE")
 	case MayNotHaveRun:
 		q.Equal("t.state", Unknown)
 		q.And("+" + sqlLacksStart)
@@ -158,6 +161,9 @@ func matchColumns(q *store.Where, f Filter) {
 	if f.Failure != uuid.Nil {
 		q.And(`t.state = 'failure' AND EXISTS (SELECT 1 FROM events e CROSS JOIN failures f ON f.occurred_at = e.occurred_at
 AND f.event_no = e.event_no AND f.failure_group_no = `+sqlGroupNo+` WHERE e.task_no = t.task_no)`, f.Failure)
+	}
+	if f.BulkRetry != uuid.Nil {
+		q.And(`t.id IN (`+sqlOfBulkRetry+`)`, f.BulkRetry)
 	}
 	q.Equal("t.priority", f.Priority)
 	q.Equal("t.name", f.Name)
@@ -268,7 +274,7 @@ func scanTask(row *store.Row) (t Task, err error) {
 	err = row.Scan(&t.No, &t.ID, &t.ProjectID, &t.Engine, &t.TaskID, &t.Name, &t.Queue, &t.State, &t.Priority, &t.PriorityReported, &t.Args,
 		&t.Kwargs, &t.Sealed, &t.Result, &t.Exception, &t.Traceback, &t.RetryCount, &eta, &received, &started, &finished, &t.RuntimeMS,
 		&t.WorkerName, &t.ParentTaskID, &t.RootTaskID, &t.Tags, &t.CreatedAt, &t.UpdatedAt, &t.LostAt, &t.LostReason, &t.Orphaned,
-		&t.WorkerOffline, &t.Expired, &class, &message, &t.ElapsedMS)
+		&t.WorkerOffline, &t.Expired, &class, &message, &t.ElapsedMS, &t.Settled)
 	t.Error = Headline(WithMessage(class, message))
 	t.ETA, t.ReceivedAt, t.StartedAt, t.FinishedAt = optionalTime(eta), optionalTime(received), optionalTime(started),
 		optionalTime(finished)

@@ -38,7 +38,7 @@ func selectFailedOfGroup(tx store.Reader, group uuid.UUID, limit int) (tasks []g
 		}
 		return err
 	}, `WITH newest AS (SELECT event_no FROM failures WHERE failure_group_no = `+sqlGroupNo+` ORDER BY occurred_at DESC LIMIT ?)
-		SELECT (SELECT count(*) FROM newest), t.task_no, t.state = 'failure', `+sqlDoneByRetry+`, `+sqlCancelled+`,
+		SELECT (SELECT count(*) FROM newest), t.task_no, t.state = 'failure', `+sqlDoneByRetry+`, `+sqlCancelled+` OR `+sqlSettled+`,
 		t.id, t.project_no, t.engine, t.task_id
 		FROM tasks t WHERE t.task_no IN (SELECT e.task_no FROM newest CROSS JOIN events e ON e.event_no = newest.event_no) ORDER BY +t.id`,
 		group, limit)

@@ -38,12 +38,12 @@ func SettleWorkflows(project string) string { return settleWorkflow("TASK", proj
 
 func settleWorkflow(task, project string) string {
 	return "Signalbox cannot match steps that you send anew to their workflow. Once none remain, take the task off the undone list with " +
-		cancelCommand(task, project) + "."
+		settleCommand(task, project) + "."
 }
 
 // adviseOnWorkflow tells how to end the mark that a successful retry leaves on a step.
 func (e *explanation) adviseOnWorkflow() {
-	if !e.work.RetriedStep() || e.work.Outcome != OutcomeSucceeded || e.retries.Cancelled {
+	if !e.work.RetriedStep() || e.work.Outcome != OutcomeSucceeded || e.retries.Cancelled || e.retries.Settled {
 		return
 	}
 	settle := settleWorkflow("celery:"+e.pastableID(), e.project)

@@ -86,7 +86,7 @@ var queueRoutes = []route{
 	{request: "GET /projects/{slug}/agent-workers", query: "paged cursor limit"},
 	{request: "GET /projects/{slug}/events/stream?follow=false", query: "cursor follow engine task_id kind agent_id since"},
 	{request: "GET /projects/{slug}/tasks",
-		query: "state priority name search containing words queue worker since until failure engine sort format fields bom brief partial pin cursor limit",
+		query: "state priority name search containing words queue worker since until failure bulk_retry engine sort format fields bom brief partial pin cursor limit",
 		also: []string{`?format=csv&brief=1&partial=1`, `?format=csv&fields=x`, `?format=json&fields=`,
 			`?since=2026-01-02T03:04:05+02:00`}},
 	{request: "GET /projects/{slug}/task-counts", query: "state priority name search containing words queue worker since until failure partial cursor"},

@@ -32,12 +32,14 @@ type BulkRetry struct {
 	PausedAt     *Time           `json:"paused_at"`
 	Skipped      []SkippedTasks  `json:"skipped,omitempty" doc:"Tasks left out because of an earlier retry"`
 	BulkOutcomes
+
+	RetriedLater map[string]int `json:"retried_later,omitempty" doc:"By their outcome here, the tasks that a later retry has taken up"`
 }
 
-// BulkOutcomes count a bulk retry's tasks by what has become of them, also through later retries. They add up to its total.
+// BulkOutcomes count a bulk retry's tasks by what has become of its own retries. They add up to its total.
 type BulkOutcomes struct {
-	Succeeded    int `json:"succeeded,omitempty" doc:"Tasks whose retry, or a later one, has succeeded. This and the following counts are missing from the responses to start, pause and resume"`
-	FailedAgain  int `json:"failed_again,omitempty" doc:"Tasks whose last retry has failed. The filter failed_again_in retries them"`
+	Succeeded    int `json:"succeeded,omitempty" doc:"Tasks whose retry has succeeded. This and the following counts are missing from the responses to start, pause and resume"`
+	FailedAgain  int `json:"failed_again,omitempty" doc:"Tasks whose retry has failed. The filter failed_again_in retries them"`
 	StillRunning int `json:"still_running,omitempty" doc:"Tasks whose retry waits to be sent, is queued or runs"`
 	Unknown      int `json:"unknown,omitempty" doc:"Tasks whose retry is unconfirmed, lost or without a result"`
 	Revoked      int `json:"revoked,omitempty" doc:"Tasks whose retry was cancelled or has expired after it was queued"`

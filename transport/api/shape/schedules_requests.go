@@ -3,6 +3,8 @@ package shape
 import (
 	"encoding/json"
 
+	"signalbox/appliance/agent/schedule"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/transport/api/bind"
 )
 
@@ -42,8 +44,15 @@ type RequiredScheduleBasics struct {
 // NewSchedule creates a schedule.
 type NewSchedule struct {
 	RequiredScheduleBasics
-	Scheduler string `json:"scheduler,omitzero" limit:"max=40" doc:"Default: signalbox. It cannot be changed later"`
+	Scheduler string `json:"scheduler,omitzero" limit:"max=40" doc:"Default: signalbox. With external, the task is only expected, whoever sends it. It cannot be changed later"`
 	ScheduleOptions
+}
+
+// ExpectTask is the record that has Signalbox expect a task at an interval.
+func ExpectTask(engine, taskName, every string) NewSchedule {
+	const maxName = 200
+	return NewSchedule{Scheduler: schedule.External, RequiredScheduleBasics: RequiredScheduleBasics{
+		Name: new(truncate.Runes("expect:"+taskName, maxName)), Engine: &engine, Kind: new("interval"), Expression: &every, TaskName: &taskName}}
 }
 
 // SchedulePatch changes the fields that it names.

@@ -124,7 +124,7 @@ type Task struct {
 	Name         string          `json:"name"`
 	Queue        *string         `json:"queue"`
 	State        string          `json:"state"`
-	Priority     string          `json:"priority"`
+	Priority     string          `json:"priority" doc:"Unknown without priority_reported, although it then reads normal"`
 	Args         json.RawMessage `json:"args"`
 	Kwargs       json.RawMessage `json:"kwargs"`
 	Result       json.RawMessage `json:"result"`
@@ -148,6 +148,9 @@ type Task struct {
 	WorkerOffline bool    `json:"worker_offline" doc:"It is started, and its worker is offline. It may still run"`
 	Orphaned      bool    `json:"orphaned,omitempty" doc:"It is started, its worker went away, and its outcome is unknown"`
 	Expired       bool    `json:"expired,omitempty" doc:"It is revoked, because it expired before a worker could start it"`
+	Settled       bool    `json:"settled,omitempty" doc:"A user has dealt with its work"`
+
+	PriorityReported bool `json:"priority_reported,omitempty" doc:"An event has named the priority"`
 
 	SecretsKept bool `json:"secrets_kept,omitempty" doc:"A retry that repeats the masks in args and kwargs gets the real values"`
 
@@ -184,6 +187,7 @@ type TaskBrief struct {
 	WorkerOffline bool    `json:"worker_offline" doc:"It is started, and its worker is offline. It may still run"`
 	Orphaned      bool    `json:"orphaned,omitempty" doc:"It is started, its worker went away, and its outcome is unknown"`
 	Expired       bool    `json:"expired,omitempty" doc:"It is revoked, because it expired before a worker could start it"`
+	Settled       bool    `json:"settled,omitempty" doc:"A user has dealt with its work"`
 	Undone        string  `json:"undone,omitempty" doc:"With the filter undone: not_done, may_not_be_done, seems_sent_again, workflow_not_continued or workflow_may_be_unfinished"`
 	ActiveAt      Time    `json:"active_at" doc:"When it ended, else started, else was received"`
 }
@@ -199,6 +203,7 @@ type TaskRetry struct {
 	Exact        bool    `json:"exact,omitempty" doc:"The server has sent the failed Celery message again"`
 	OfStep       bool    `json:"of_step,omitempty" doc:"is_step of the original; the retry does not continue its workflow"`
 	Unconfirmed  bool    `json:"unconfirmed,omitempty" doc:"The retry may have run, whatever its status"`
+	SucceededAs  string  `json:"succeeded_as,omitempty" doc:"For an unconfirmed retry, the task that has succeeded since: the task itself, or one with the same name and arguments"`
 	IssuedAt     Time    `json:"issued_at"`
 	NewTaskID    *string `json:"new_task_id"`
 	NewTaskState *string `json:"new_task_state"`
@@ -214,7 +219,7 @@ type TaskRelated struct {
 	WorkflowRole string       `json:"workflow_role,omitempty" doc:"step or standalone, as its worker has reported; otherwise likely_step if another task sent it, or unknown. A rebuilt retry has that of its original"`
 	Expired      *bool        `json:"expired" doc:"Whether a revoked task expired; null if its agent does not report that"`
 
-	RetryState string `json:"retry_state" doc:"Why a retry may run it twice or against a cancel: none, in_progress, retried, unconfirmed, redelivered, ran_again, resent, maybe_resent, resend_unknown, returned, maybe_cancelled, unfinished, succeeded, cancelled, end_unknown, start_unknown, or after a restore held or unknown"`
+	RetryState string `json:"retry_state" doc:"Why a retry may run it twice or against a cancel: none, in_progress, retried, unconfirmed, redelivered, ran_again, resent, maybe_resent, resend_unknown, returned, maybe_cancelled, unfinished, succeeded, cancelled, settled, end_unknown, start_unknown, or after a restore held or unknown"`
 	CancelNote string `json:"cancel_note,omitempty" doc:"When the task was cancelled, and whether it ran all the same"`
 
 	NeedsAgain   bool   `json:"needs_again,omitzero" doc:"A retry may repeat its work, and is refused without again"`

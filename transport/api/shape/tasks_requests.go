@@ -47,7 +47,7 @@ type ExportQuery struct {
 
 // TaskFilter selects tasks (agents H.5).
 type TaskFilter struct {
-	State      string    `json:"state" check:"enum=pending|received|started|success|failure|retry|revoked|rejected|unknown|all_lost|lost|orphaned|may_not_have_run" doc:"lost and orphaned select among the started tasks, and all_lost selects both; may_not_have_run selects the unknown ones that were never seen starting, or whose next attempt is lost"`
+	State      string    `json:"state" check:"enum=pending|received|started|success|failure|retry|revoked|rejected|unknown|all_lost|lost|orphaned|may_not_have_run|running" doc:"lost and orphaned select among the started tasks, all_lost selects both, and running the others; may_not_have_run selects the unknown ones that were never seen starting, or whose next attempt is lost"`
 	Priority   string    `json:"priority" check:"enum=critical|high|normal|low"`
 	Name       string    `json:"name" check:"min=1,max=500"`
 	Search     string    `json:"search" check:"min=1,max=500" doc:"Part of the name or task id. A UUID matches from its beginning, and a number in another id only as a whole"`
@@ -59,6 +59,7 @@ type TaskFilter struct {
 	Until      Timestamp `json:"until"`
 	Time       string    `json:"time" check:"enum=seen|activity|finished" doc:"What since and until apply to. seen (default): arrival at the server. activity: when the task ended, else started, else was received. finished: only successes and failures, as in trends"`
 	Failure    UUID      `json:"failure" doc:"Id of a failure group"`
+	BulkRetry  UUID      `json:"bulk_retry" doc:"Id of a bulk retry: its tasks, and those that their retries have made"`
 	Undone     bool      `json:"undone" doc:"Only failed tasks whose work is not known to be done. Work that failed several times is listed once, as its latest failure"`
 }
 

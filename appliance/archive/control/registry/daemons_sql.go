@@ -111,9 +111,11 @@ func SetOffline(tx *store.Tx, daemonNo, generation int64) (bool, error) {
 
 // setSeen stores signs of life of generations that are still current.
 func setSeen(tx *store.Tx, seen []Seen) error {
+	type signOfLife struct{ daemonNo int64 }
 	for _, s := range seen {
-		if _, err := tx.Exec(`UPDATE daemons SET last_seen_at = ?, clock_skew_ms = ? WHERE daemon_no = ? AND generation = ?`, s.At,
-			s.ClockSkew.Milliseconds(), s.DaemonNo, s.Generation); err != nil {
+		err := tx.ExecLazily(signOfLife{s.DaemonNo}, `UPDATE daemons SET last_seen_at = ?, clock_skew_ms = ? WHERE daemon_no = ? AND generation = ?`,
+			s.At, s.ClockSkew.Milliseconds(), s.DaemonNo, s.Generation)
+		if err != nil {
 			return err
 		}
 	}

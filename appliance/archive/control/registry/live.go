@@ -278,7 +278,7 @@ func (r *Registry) flush(ctx context.Context) {
 	if len(list) == 0 {
 		return
 	}
-	err := r.store.Update(ctx, "archive.seen", func(tx *store.Tx) error { return setSeen(tx, list) })
+	err := r.opts.Lazy.Update(ctx, "archive.seen", func(tx *store.Tx) error { return setSeen(tx, list) })
 	if err == nil {
 		return
 	}

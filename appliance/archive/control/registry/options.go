@@ -65,8 +65,9 @@ type Options struct {
 	// Capabilities are those that control is willing to use; nil: all it knows.
 	Capabilities []string
 	Clock        clock.Clock
-	Hub          *wake.Hub // woken with archive.DaemonKey after changes of a daemon, archive.DaemonsKey after those of any daemon or alert
-	Observer     Observer  // may be nil
+	Hub          *wake.Hub  // woken with archive.DaemonKey after changes of a daemon, archive.DaemonsKey after those of any daemon or alert
+	Observer     Observer   // may be nil
+	Lazy         store.Lane // for signs of life; nil is the store itself
 }
 
 // Hooks are called by the registry in its own transactions. An error rolls the transaction back.

@@ -57,6 +57,9 @@ type pause struct {
 // New returns a registry that knows nobody yet; Start reads the database.
 func New(store store.Lane, o Options) *Registry {
 	o.Liveness.setDefaults()
+	if o.Lazy == nil {
+		o.Lazy = store
+	}
 	if o.Clock == nil {
 		o.Clock = clock.System()
 	}

@@ -32,7 +32,7 @@ type Daemon struct {
 	Paused                     bool // two databases answer to its id: no new assignments
 	Online                     bool // owns its generation
 	RegisteredAt               time.Time
-	LastSeenAt                 time.Time // registration or heartbeat; up to SeenEvery old while the process runs
+	LastSeenAt                 time.Time // registration or heartbeat; after a crash, up to SeenEvery and store.MaxLazyAge too early
 	OfflineAt                  time.Time // zero: online
 	ClockSkew                  time.Duration
 	Remote                     string
