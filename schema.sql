@@ -168,7 +168,7 @@ CREATE TABLE tasks (
   backend_state TEXT,                       -- the last response to reconcile_task
   ack_mode      INTEGER,                    -- 1: its message was acknowledged at its start; 2: acks_late
   expires_at    INTEGER,                    -- its sender does not want it to start later
-  broker_loss   INTEGER,                    -- the end of the gap after which it had left its queue, if no counted start accounts for that
+  broker_loss   INTEGER,                    -- when it was found to have left its queue, if no stop of the server explains that
   sealed        BLOB,                       -- args and kwargs, encrypted, if they are whole but for masked secrets
   repeated_at        INTEGER,               -- its latest start, if its broker keeps delivering it again (task/repeats.go)
   repeated_starts    INTEGER,
@@ -276,8 +276,8 @@ CREATE TABLE workers (
   events_off_since INTEGER,                 -- set while it runs tasks and sends no task events
   crashes          INTEGER NOT NULL DEFAULT 0, -- processes in a row that died within two minutes, its predecessors' included
   crashed_at       INTEGER,                 -- of the last of them
-  idle_at          INTEGER,                 -- of its latest heartbeat without a running task
   name_shared_since INTEGER,                -- set while Celery's events come from several processes of this name
+  lists_queues     INTEGER NOT NULL DEFAULT 0 CHECK (lists_queues IN (0, 1)), -- queues is its answer on Celery's control channel
   UNIQUE (project_no, engine, name)
 ) STRICT;
 CREATE INDEX workers_by_slot ON workers (slot_no) WHERE slot_no IS NOT NULL;
@@ -361,18 +361,15 @@ CREATE TABLE event_stream_gaps (
   until      INTEGER NOT NULL,
   since      INTEGER NOT NULL,
   cause      TEXT    NOT NULL,
-  unheard_starts INTEGER NOT NULL DEFAULT 0, -- starts without an event that heartbeats have counted after it, less those that tasks have used up
   PRIMARY KEY (project_no, until, since)
 ) STRICT, WITHOUT ROWID;
 
--- How many tasks each worker process has started, as of the last stored event (task/stream_starts.go).
+-- The worker processes that Celery's events have shown lately (task/stream_workers.go).
 CREATE TABLE event_stream_processes (
   project_no  INTEGER NOT NULL REFERENCES projects (project_no),
   worker      TEXT    NOT NULL,
   pid         INTEGER NOT NULL,
-  reported    INTEGER,                      -- the total in its heartbeats; NULL: not known
-  reported_at INTEGER,                      -- by the worker's clock
-  heard_since INTEGER NOT NULL,             -- the starts that were heard after that
+  since       INTEGER NOT NULL DEFAULT 0,   -- no earlier task is its own
   PRIMARY KEY (project_no, worker, pid)
 ) STRICT, WITHOUT ROWID;
 

@@ -18,6 +18,8 @@ import (
 
 // mayMatchText lists the exceptions to TestNoCodeMatchesSentences, with reasons. A key is a path prefix or a quoted text.
 var mayMatchText = map[string]string{
+	`"unknown task"`:                            "Celery's answer to a rate limit",
+	"`\"task events enabled\"`":                 "Celery's answer to enable_events",
 	"appliance/appliancetest/":                  "test tools",
 	"transport/chat/chattest/":                  "a test suite",
 	"transport/sim/":                            "test clients check the texts that protocols specify",

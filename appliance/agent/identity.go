@@ -99,6 +99,8 @@ const (
 	EndNotReconnected EndReason = "not_reconnected"   // that time is over
 	EndNotListening   EndReason = "not_listening"     // its heartbeats came with Celery's events, which are or were just interrupted
 	EndInGap          EndReason = "left_in_gap"       // it has not been heard since
+	EndBusy           EndReason = "busy"              // it is silent and still connected to its broker, which may have given it a task
+	EndUnresponsive   EndReason = "unresponsive"      // it is silent and still connected to its broker, and no solo pool explains that
 )
 
 // Text explains the reason to a user.
@@ -112,6 +114,8 @@ func (r EndReason) Text() string {
 		EndNotReconnected: "it did not reconnect after the server's restart",
 		EndNotListening:   "it has yet to be heard after a gap in Celery's events",
 		EndInGap:          "it has not been heard since a gap in Celery's events, and it is not known whether it died or was shut down",
+		EndBusy:           "it is silent and still connected to its broker, as a solo pool is during a task",
+		EndUnresponsive:   "it is silent and still connected to its broker: it is frozen, or a task blocks its gevent or eventlet pool",
 	}[r]
 }
 

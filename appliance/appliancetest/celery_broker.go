@@ -21,6 +21,8 @@ type CeleryBroker struct {
 	Info atomic.Value // the text of its reply to INFO; "" denies that command
 	// Refuses makes it deny subscriptions, as Redis does to a user without that permission.
 	Refuses atomic.Bool
+	// HasQueue declares the queue celery, which stays empty.
+	HasQueue atomic.Bool
 
 	reportStream
 
@@ -62,6 +64,9 @@ func (b *CeleryBroker) serve(conn net.Conn) {
 			return
 		}
 		reply := cmp.Or(replies[command[0]], b.answer(command), "-NOPERM")
+		if command[0] == "SMEMBERS" && command[1] == "_kombu.binding.celery" && b.HasQueue.Load() {
+			reply = "*1\r\n+celery\x06\x16\x06\x16celery"
+		}
 		if command[0] == "INFO" {
 			reply = b.infoReply()
 		}

@@ -49,10 +49,7 @@ var gapKinds = []Gap{
 		Next: "signalbox brokers show"},
 	{Kind: "events", Text: "Celery's events{in}: the broker is connected, but no worker's events come from it", Next: "signalbox brokers show"},
 	{Kind: "workers", Text: "Workers{in} that have no agent connection and send no Celery events", Next: "signalbox workers"},
-	{Kind: "solo", Text: "Workers{in} that are silent in a long task, as with --pool solo: a hang is noticed late, " +
-		"and so is a death unless the broker shows their connection closing", Next: "Give them an agent."},
-	{Kind: "reserved", Text: "Tasks{in} that Redis keeps reserved, although no worker has reported receiving them: " +
-		"a worker with --pool solo may be running them, or was killed while it did", Next: "Check the workers' logs, and give them an agent."},
+	{Kind: "solo", Text: "Workers{in} that are silent in a long task, as with --pool solo: a hang is noticed late", Next: "Give them an agent."},
 	{Kind: "event_gap", Text: "Tasks{in} that failed while Celery's events were not being read, as happened in the last 24 hours: " +
 		"Celery does not send them again", Next: "signalbox brokers show"},
 	{Kind: "schedules", Text: "Schedules{in} whose next run is not known", Next: "signalbox schedules list"},
@@ -145,7 +142,6 @@ func (t *tally) readProject(v survey) error {
 		gap("broker_unreachable", len(p.unreachable) > 0)
 		gap("tasks", p.hasBroker && !p.listens && !p.hasAgent && len(p.unreachable) == 0)
 		gap("events", p.listens && !p.hearsWorkers && !slices.Contains(p.unreachable, broker.Celery))
-		gap("reserved", p.listens && v.src.Router != nil && v.src.Router.HasUnexplainedReservation(v.project.No))
 		gap("event_gap", p.listens && p.missedEvents)
 		gap("refusals", p.mayHideRefusal)
 		gap("broker", !p.hasBroker && p.hasAgent)

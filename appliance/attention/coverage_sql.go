@@ -6,7 +6,6 @@ import (
 
 	"signalbox/appliance/agent/broker"
 	"signalbox/appliance/agent/schedule"
-	"signalbox/appliance/agent/task"
 	"signalbox/store"
 )
 
@@ -21,7 +20,7 @@ type setup struct {
 	listens, hearsWorkers bool // through Celery's events
 	missesSending         bool // the latest Celery tasks were first heard of when a worker had them
 	usesCelery, knowsBeat bool
-	hasSilentWorker       bool // that counts as online, because it seems to run a task in a solo pool
+	hasSilentWorker       bool // that seems to run a task in a solo pool
 	awaitsWorker          bool // that was there before a gap or a restart, and is neither heard nor reported as offline yet
 	missedEvents          bool // lately, of workers for which no agent makes up
 	mayHideRefusal        bool
@@ -50,8 +49,8 @@ EXISTS (SELECT 1 FROM workers WHERE project_no = ?1 AND engine = 'celery')
 EXISTS (SELECT 1 FROM schedules WHERE project_no = ?1 AND scheduler = 'celery-beat' AND deleted_at IS NULL)
 	OR EXISTS (SELECT 1 FROM agents WHERE project_no = ?1 AND revoked_at IS NULL AND instr(scheduler_adapters, '"celery-beat"'))`
 
-	sqlUnheard = `SELECT EXISTS (SELECT 1 FROM workers w INDEXED BY workers_recent
-	WHERE project_no = ?1 AND offline_since IS NULL AND state = 'online' AND by_stream AND ` + task.SQLLastHeartbeat + ` < ?2),
+	sqlUnheard = `SELECT EXISTS (SELECT 1 FROM workers INDEXED BY workers_recent
+	WHERE project_no = ?1 AND offline_since BETWEEN ?3 AND ?2 AND offline_reason = 'busy'),
 EXISTS (SELECT 1 FROM event_stream_gaps WHERE project_no = ?1 AND until > ?3) AND (
 	EXISTS (SELECT 1 FROM workers INDEXED BY workers_recent WHERE project_no = ?1 AND offline_since IS NULL AND by_stream)
 	OR EXISTS (SELECT 1 FROM workers INDEXED BY workers_recent WHERE project_no = ?1 AND offline_since > ?3 AND by_stream))`

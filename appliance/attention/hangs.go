@@ -39,29 +39,12 @@ func (v survey) hangConcern(t *task.HangingTask, n int64) Concern {
 	return c
 }
 
-// describeHang names both causes in the title during a shutdown, since a worker that is killed then sends nothing that shows it.
 func describeHang(t *task.HangingTask, n int64, now time.Time) (title, detail string) {
-	age := human.Span(now.Sub(t.StartedAt))
-	detail = "it usually takes at most " + human.Span(t.LongestRun)
-	switch s := t.Shutdown; {
-	case s == nil:
-		title = fmt.Sprintf("task %s seems to hang on worker %s: it has been running for %s", t.Name, t.Worker, age)
-		if n > 1 {
-			title += "; " + human.Plural(n-1, "more task of that name does", "more tasks of that name do") + " too"
-		}
-		detail += ". Tasks that the worker has prefetched may wait behind it"
-	case s.Prefetched > 0:
-		title = fmt.Sprintf("task %s hangs or was killed in the shutdown of worker %s: %s behind it", t.Name, t.Worker,
-			human.Plural(s.Prefetched, "prefetched task waits", "prefetched tasks wait"))
-		detail = whyNotReturned(s, now)
-	default:
-		title = fmt.Sprintf("task %s hangs or was killed in the shutdown of worker %s: it started %s ago", t.Name, t.Worker, age)
-		if n > 1 {
-			title += "; the same goes for " + human.Plural(n-1, "more task", "more tasks") + " of that name"
-		}
-		detail += ". Check whether the worker's process is still there"
+	title = fmt.Sprintf("task %s seems to hang on worker %s: it has been running for %s", t.Name, t.Worker, human.Span(now.Sub(t.StartedAt)))
+	if n > 1 {
+		title += "; " + human.Plural(n-1, "more task of that name does", "more tasks of that name do") + " too"
 	}
-	return title, detail
+	return title, "it usually takes at most " + human.Span(t.LongestRun) + ". Tasks that the worker has prefetched may wait behind it"
 }
 
 func (v survey) endOfHang(x notify.Subject) (notify.Ending, error) {

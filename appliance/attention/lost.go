@@ -3,7 +3,6 @@ package attention
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -13,21 +12,18 @@ import (
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/condition"
 	"signalbox/appliance/kit/human"
-	"signalbox/appliance/kit/rawjson"
 	"signalbox/appliance/notify"
 	"signalbox/store"
 )
 
 func (v survey) lost() error {
-	stranded, err := task.StrandedSince(v.tx, v.project.No, v.tx.Now().Add(-overFor))
-	if err != nil {
+	if err := v.listAwaitingVerdict(); err != nil {
 		return err
 	}
-	v.listStranded(stranded)
 	if err := v.listLostSteps(); err != nil {
 		return err
 	}
-	if err := v.lossesByWorker(stranded); err != nil {
+	if err := v.lossesByWorker(); err != nil {
 		return err
 	}
 	if err := v.missing(task.Lost, condition.TaskLost); err != nil {
@@ -39,28 +35,26 @@ func (v survey) lost() error {
 	if err := v.cutOff(); err != nil {
 		return err
 	}
-	if err := v.overdue(stranded); err != nil {
-		return err
-	}
 	if err := v.missing(task.Received, condition.TaskLost); err != nil {
 		return err
 	}
 	return v.missing(task.Unknown, condition.TaskLost)
 }
 
-// listStranded makes a line for each dead worker whose prefetched tasks wait. The alert about its lost tasks has them too.
-func (v survey) listStranded(all []task.Stranded) {
-	for _, s := range all {
-		if s.Overdue == s.Tasks { // They have a line of their own.
-			continue
-		}
-		c := Concern{Key: task.Received + "-" + uuid.NewSHA1(v.project.ID, []byte(s.Worker)).String(), ID: v.project.ID, Level: condition.Waiting,
-			Name: s.Worker, Count: s.Tasks, Since: s.Since, Detail: s.Outlook(v.tx.Now())}
-		c.Title = human.Plural(s.Tasks, "prefetched task waits", "prefetched tasks wait") + " to be delivered again, on Redis by default until about " +
-			task.RedeliveredBy(s.LastReceipt)
-		c.Next = s.ListCommand()
-		v.list(condition.TaskLost, c)
+// listAwaitingVerdict notifies nobody, since a warm shutdown looks the same. The loss of these tasks will.
+func (v survey) listAwaitingVerdict() error {
+	if v.watching {
+		return nil
 	}
+	s, err := task.AwaitingVerdict(v.tx, v.project.No)
+	if err != nil || s.Tasks == 0 {
+		return err
+	}
+	v.list(condition.TaskOrphaned, Concern{Key: task.Started + "-" + v.project.ID.String(), ID: v.project.ID, Level: condition.Waiting,
+		Count: s.Tasks, Since: s.First, Next: "signalbox tasks list --state started",
+		Title:  "the outcome of " + human.Count(s.Tasks, "task") + " is not known yet",
+		Detail: andOthers(s.Name, s.Names) + ": started on " + andOthers(s.Worker, s.Workers) + ", which is offline or shutting down"})
+	return nil
 }
 
 // listLostSteps keeps the retry of a lost task from passing for the end of its workflow. The message that closes the loss has it too.
@@ -94,11 +88,10 @@ func (v survey) missing(state string, row *condition.Condition) error {
 	isCase := false
 	switch state {
 	case task.Received:
-		c.Title = human.Plural(s.Tasks, "task", "tasks") + " may never run"
-		c.Detail = andOthers(s.Name, s.Names) + ": received by a worker, and then passed over. " +
-			"Signalbox cannot tell whether the broker will deliver them again or has lost them"
-		c.Next += " --until " + rawjson.FormatTime(s.Last) // Leaves out what workers have just received.
-		c.passes, c.delay, isCase = true, v.src.OfflineGrace, true
+		c.Key, c.Next = task.UndoneFilter+"-overdue-"+v.project.ID.String(), listUndone
+		c.Title = human.Plural(s.Tasks, "task is", "tasks are") + " overdue"
+		c.Detail = andOthers(s.Name, s.Names) + ": taken by a worker that has ended or lost its broker. " + task.OverdueOutlook
+		c.group, isCase = "overdue", true
 		c.causes, err = v.outagesOfEngine(broker.Celery)
 		if err != nil {
 			return err
@@ -107,18 +100,17 @@ func (v survey) missing(state string, row *condition.Condition) error {
 		c.Title = human.Plural(s.Tasks, "task", "tasks") + " may not have run"
 		c.Detail = andOthers(s.Name, s.Names) + ": gone from the queue without being seen to start"
 		c.Next = "signalbox tasks list --state " + task.MayNotHaveRun
-		losses, err := task.BrokerLosses(v.tx, v.project.No, since)
+		loss, err := task.LastBrokerLoss(v.tx, v.project.No, since)
 		if err != nil {
 			return err
 		}
-		if len(losses) > 0 {
-			c.Detail += ". What happened is unknown: more tasks are gone than the workers are known to have started, " +
-				"so the broker may have lost them, or a worker dropped them as it stopped"
-			c.stage, c.stageGrows, isCase = stageAt(losses[0]), true, true
-			c.causes = []notify.CaseID{v.brokerCase(broker.Celery), v.refusalCase(broker.Celery)}
-		} else {
-			c.Detail += ". Signalbox cannot tell whether they ran unheard or the broker lost them, so this raises no alert"
+		if loss.IsZero() {
+			c.Detail += ". They may have run while Signalbox was stopped, so this raises no alert"
+			break
 		}
+		c.Detail += ". What happened is unknown: the broker may have lost them, a worker dropped them, or they ran in a gap of Celery's events"
+		c.stage, c.stageGrows, c.delay, isCase = stageAt(loss), true, v.src.OfflineGrace, true
+		c.causes = []notify.CaseID{v.brokerCase(broker.Celery), v.refusalCase(broker.Celery)}
 	default:
 		c.Title = human.Plural(s.Tasks, "task was", "tasks were") + " " + task.LossLabel(state)
 		c.Next = "signalbox tasks list --state " + lostFilter(state)
@@ -200,7 +192,7 @@ func (v survey) lossKey(worker string) string {
 }
 
 // lossesByWorker makes one case of a worker's lost and orphaned tasks, because its restart turns the second kind into the first.
-func (v survey) lossesByWorker(stranded []task.Stranded) error {
+func (v survey) lossesByWorker() error {
 	if !v.watching {
 		return nil
 	}
@@ -230,14 +222,9 @@ func (v survey) lossesByWorker(stranded []task.Stranded) error {
 			}
 			c.causes = []notify.CaseID{caseOf(condition.WorkerOffline, workers[i].ID), {Condition: condition.WorkerCrashLoop.Name, Key: loop}}
 		}
-		outlook := ""
-		if i := slices.IndexFunc(stranded, func(s task.Stranded) bool { return s.Worker == loss.Worker }); i >= 0 {
-			c.Title += "; " + human.Plural(stranded[i].Tasks, "more waits", "more wait") + " to be delivered again"
-			outlook = stranded[i].Outlook(v.tx.Now())
-		}
 		c.complete = func(tx store.Reader, x *notify.Case) error {
 			assessment, err := loss.Assessment(tx)
-			x.Wording.Detail = strings.TrimSpace(assessment + "\n" + outlook)
+			x.Wording.Detail = assessment
 			x.Occurrence.Detail = x.Wording.Detail
 			return err
 		}
@@ -251,17 +238,7 @@ func (v survey) endOfLoss(x notify.Subject) (notify.Ending, error) {
 	if hasLasted(x, overFor, v.src.Clock.Now()) {
 		return expired, nil
 	}
-	detail := "Each lost task has been heard of again, retried, cancelled or deleted."
-	stranded, err := task.StrandedSince(v.tx, x.ProjectNo, v.tx.Now().Add(-overFor))
-	if err != nil {
-		return notify.Ending{}, err
-	}
-	for _, s := range stranded {
-		if s.Worker == x.Links["worker"] {
-			detail += " " + human.Plural(s.Tasks, "prefetched task has", "prefetched tasks have") + " still not run. " + s.Outlook(v.tx.Now())
-		}
-	}
-	ending := removed("", detail)
+	ending := removed("", "Each lost task has been heard of again, retried, cancelled or deleted.")
 	steps, err := task.RetriedLostSteps(v.tx, x.ProjectNo, x.Links["worker"], v.tx.Now().Add(-overFor))
 	if steps.Steps > 0 {
 		ending.Title = "lost tasks were retried; " + steps.Summary()

@@ -9,8 +9,6 @@ func nextForStall(q *task.StalledQueue) string {
 	switch {
 	case q.Running != nil:
 		return nextForTask(q.Running)
-	case q.Silent != nil:
-		return "signalbox workers show " + q.Silent.ID.String()
 	case len(q.Online) == 1:
 		return "signalbox workers show " + q.Online[0].ID.String()
 	}

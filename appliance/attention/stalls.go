@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/condition"
 	"signalbox/appliance/kit/human"
@@ -81,12 +82,8 @@ func (v survey) addStall(q *task.StalledQueue, c Concern) (err error) {
 }
 
 func whyStalled(q *task.StalledQueue, now time.Time) string {
+	busy := slices.IndexFunc(q.Online, func(w task.Worker) bool { return w.OfflineReason == agent.EndBusy })
 	switch t := q.Running; {
-	case q.Shutdown != nil:
-		return whyNotReturned(q.Shutdown, now)
-	case q.Unheard != "":
-		return "worker " + q.Unheard + " had prefetched tasks, and has not been heard since a gap in Celery's events. " +
-			"It may hang in a shutdown, or have been killed"
 	case t != nil:
 		text := t.Name + " has been running for " + human.Span(now.Sub(t.StartedAt))
 		if t.Worker != "" {
@@ -96,26 +93,19 @@ func whyStalled(q *task.StalledQueue, now time.Time) string {
 			return text + ". No earlier run shows how long it takes, so Signalbox cannot tell whether it hangs"
 		}
 		return text + ", and seems to hang: it usually takes at most " + human.Span(q.LongestRun)
-	case q.Silent != nil:
-		return "worker " + q.Silent.Name + ", which may consume it, has been silent for " + human.Span(now.Sub(*q.Silent.OfflineSince)) +
-			". It has died, or is stuck in a task with --pool solo. No online worker is known to consume it"
+	case busy >= 0:
+		w := &q.Online[busy]
+		return "worker " + w.Name + " has been silent for " + human.Span(now.Sub(*w.OfflineSince)) +
+			". It runs a long task or hangs, with --pool solo, or it is frozen"
 	case len(q.Online) == 0:
 		return "no worker is known to consume it"
-	case q.SeemsUnconsumed(q.Online, now):
-		return "probably no worker consumes it, since none has taken any of its tasks. Check the queue's name, and that a worker has it in -Q"
 	case !slices.ContainsFunc(q.Online, func(w task.Worker) bool { return slices.Contains(w.Queues, q.Name) }) && q.Held == 0:
-		return "no online worker starts its tasks, and none has reported that it consumes this queue. " +
-			"Find the worker that should, check its log, and restart it"
+		return "no worker is known to consume it. Check the queue's name, and that a worker has it in -Q. " +
+			"With `signalbox brokers set --control`, Celery's workers are asked for their queues"
 	case len(q.Online) == 1:
 		return "worker " + q.Online[0].Name + " is online, but starts none of them. Check its log, and restart it"
 	}
 	return fmt.Sprintf("%d workers are online, but start none of them. Check their logs, and restart them", len(q.Online))
-}
-
-// whyNotReturned allows for a process that was killed, since not every broker shows that.
-func whyNotReturned(s *task.Shutdown, now time.Time) string {
-	return "worker " + s.Worker + " began to shut down " + human.Span(now.Sub(s.Since)) + " ago, and has neither finished its running tasks " +
-		"nor returned those that it had prefetched. It hangs, runs a long job, or was killed"
 }
 
 func queueUnused(name string) notify.Ending {

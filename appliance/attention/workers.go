@@ -38,6 +38,10 @@ func (v survey) downWorker(w *task.Worker) error {
 		return err
 	}
 	c := Concern{ID: w.ID, Name: w.Name, Detail: w.WhyOffline(), Since: *w.OfflineSince}
+	isConnected := w.OfflineReason == agent.EndUnresponsive
+	if isConnected {
+		c.Title = "worker " + w.Name + " is silent, and still connected"
+	}
 	// After a gap, its successor may be running already and only not be matched yet.
 	c.pending = !due || w.LeftInGap() && !w.IsConfirmedDown
 	v.list(condition.WorkerOffline, c)
@@ -45,7 +49,7 @@ func (v survey) downWorker(w *task.Worker) error {
 		return nil
 	}
 	c.pending, c.atOnce = !w.IsConfirmedDown, true
-	if away := v.tx.Now().Sub(*w.OfflineSince); !c.pending && away >= verdictFrom && away < verdictBy {
+	if away := v.tx.Now().Sub(*w.OfflineSince); !c.pending && !isConnected && away >= verdictFrom && away < verdictBy {
 		unjudged, err := task.CountUnjudged(v.tx, v.project.No, w.Name)
 		if err != nil {
 			return err
@@ -57,7 +61,7 @@ func (v survey) downWorker(w *task.Worker) error {
 		return err
 	}
 	c.causes = []notify.CaseID{{Condition: condition.WorkerCrashLoop.Name, Key: loop}, v.refusalCase(w.Engine)}
-	if w.MayOnlyBeBusy() {
+	if w.MayOnlyBeBusy() && w.ActiveTasks == 0 {
 		c.headline = "worker " + w.Name + " has stopped responding"
 	}
 	c.explanation = "It was not shut down: " + w.WhyOffline() + "."
@@ -73,6 +77,9 @@ func (v survey) downWorker(w *task.Worker) error {
 	v.describeRefusal(agentID, *w.OfflineSince, &c)
 	projectNo := v.project.No
 	c.complete = func(tx store.Reader, x *notify.Case) error {
+		if isConnected {
+			return nil
+		}
 		held, err := task.HoldingsOf(tx, projectNo, w)
 		x.Wording.Detail += describeHoldings(held, *w.OfflineSince)
 		return err

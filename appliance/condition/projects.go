@@ -18,16 +18,16 @@ var (
 		Remedy:  "signalbox tasks list --state lost",
 		Cause: "tasks that were [lost](task-queues.md#lost-tasks) in the last 24 hours have not been retried; " +
 			"an entry of its own, which only `needs_attention` rules report, counts those that " +
-			"[may not have run](task-queues.md#tasks-that-may-not-have-run), and others those that " +
-			"[may not have finished](task-queues.md#workers-that-go-in-a-gap), [may never run](task-queues.md#tasks-that-may-never-run) " +
-			"or are [overdue](task-queues.md#overdue-tasks)",
+			"[may not have run](task-queues.md#tasks-that-no-worker-has), and others those that " +
+			"[may not have finished](task-queues.md#workers-that-go-in-a-gap) or are [overdue](task-queues.md#tasks-that-no-worker-has)",
 	})
 	TaskOrphaned = declare(Condition{
 		Name: "task_orphaned", Level: Failing, Scope: Project, Resource: "tasks", Of: "project", Timing: WithCause,
 		Title:  "tasks were lost, and their outcome is unknown",
 		Remedy: "signalbox tasks list --state outcome_unknown",
-		Cause:  "tasks whose worker went away in the last 24 hours, with an unknown outcome, have not been retried",
-		Kind:   "task_orphaned", Trigger: "task_lost",
+		Cause: "tasks whose worker went away in the last 24 hours, with an unknown outcome, have not been retried; " +
+			"an entry of its own, which notifies nobody, counts the started tasks of offline workers until then",
+		Kind: "task_orphaned", Trigger: "task_lost",
 	})
 	CancelMissed = declare(Condition{
 		Name: "cancel_missed", Level: Failing, Scope: Project, Resource: "tasks", Of: "command",

@@ -17,8 +17,7 @@ var (
 		Title:  "task {id} seems to hang",
 		Plural: "{n} tasks seem to hang: {names}",
 		Remedy: "signalbox tasks explain {id}",
-		Cause: "a task has been [running ten times as long as usual](task-queues.md#hanging-tasks), and for eight minutes, " +
-			"or [holds up a shutdown](task-queues.md#shutdowns-that-do-not-end); one entry per task name",
+		Cause:  "a task has been [running ten times as long as usual](task-queues.md#hanging-tasks), and for eight minutes; one entry per task name",
 	})
 	FailureSurge = declare(Condition{
 		Name: "failure_surge", Level: Failing, Scope: Project, Resource: "failures", Of: "failure", CatchAllsOnly: true,

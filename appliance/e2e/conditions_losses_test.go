@@ -52,18 +52,17 @@ func (r *conditionRig) awaitStream(state string) {
 	r.until("the stream is "+state, func() bool { return r.Count(`SELECT count(*) FROM event_streams WHERE state = ?`, state) == 1 })
 }
 
-// loseTasks sends tasks that are gone from their queue after a gap.
+// loseTasks sends tasks that are gone from their queue.
 func (r *conditionRig) loseTasks(b *appliancetest.CeleryBroker, ids ...string) {
 	r.t.Helper()
 	r.awaitStream("listening")
+	b.HasQueue.Store(true)
 	for _, id := range ids {
 		b.Publish("app", "task-sent", map[string]any{"uuid": id, "name": "shop.charge", "queue": "celery"})
 	}
 	waiting := func() int { return r.Count(`SELECT count(*) FROM tasks WHERE state = 'pending'`) }
 	r.until("the tasks", func() bool { return waiting() == len(ids) })
 	r.pass(time.Second)
-	r.restart()
-	r.awaitStream("listening")
 	r.step = 5 * time.Second
 	r.until("the verdict", func() bool { return waiting() == 0 })
 }
@@ -141,14 +140,11 @@ func TestATaskThatItsWorkerDroppedNeedsAttentionUntilItTurnsUp(t *testing.T) {
 	r.step = 5 * time.Second
 	r.until("the mark", func() bool {
 		b.Publish("other", "worker-heartbeat", map[string]any{"freq": 60, "active": 0, "processed": 0})
-		b.Publish("other", "task-received", map[string]any{"uuid": r.Now().String(), "name": "shop.mail"})
-		b.Publish("other", "task-started", map[string]any{"uuid": r.Now().String()})
-		b.Publish("other", "task-succeeded", map[string]any{"uuid": r.Now().String()})
 		b.Publish("w", "worker-offline", nil)
-		return r.Count(`SELECT count(*) FROM tasks WHERE lost_reason = 'dropped'`) == 1
+		return r.Count(`SELECT count(*) FROM tasks WHERE lost_reason = 'overdue'`) == 1
 	})
 	r.awaitListed(true)
-	if c := r.entry(); c.Title != "1 task may never run" || !strings.Contains(*c.Detail, "cannot tell") {
+	if c := r.entry(); c.Title != "1 task is overdue" || !strings.Contains(*c.Detail, "delivers such a task again") {
 		t.Errorf("listed with %q and %q", c.Title, *c.Detail)
 	}
 	if n := r.Count(`SELECT count(*) FROM automation_runs`); n != 0 {
@@ -194,21 +190,4 @@ func TestTasksThatMayNotHaveRunNeedAttention(t *testing.T) {
 	r.awaitStream("listening")
 	r.repeat = func() { b.Publish("w@vm", "task-succeeded", map[string]any{"uuid": "t"}) }
 	r.awaitListed(false)
-}
-
-func TestOldWaitingTasksThatAStartFindsDoNotNotify(t *testing.T) {
-	t.Parallel()
-	r := &conditionRig{t: t, row: condition.TaskLost}
-	r.start()
-	r.ListenToCelery()
-	r.awaitStream("listening")
-	r.editDatabase(fmt.Sprintf(`INSERT INTO tasks (id, project_no, engine, task_id, name, state, priority, created_at, updated_at)
-		VALUES (randomblob(16), 1, 'celery', 't', 'n', 'pending', 'normal', %[1]d, %[1]d)`, r.Now().Add(-48*time.Hour).UnixMicro()))
-	r.awaitStream("listening")
-	r.step = 5 * time.Second
-	r.awaitListed(true)
-	r.wantAlerts(0)
-	if n := r.collected("all", "task_lost"); n != 0 {
-		t.Errorf("%d messages", n)
-	}
 }

@@ -36,7 +36,7 @@ func outageOfQueue(tx store.Reader, projectNo int64, engine, queue string, until
 	var id uuid.UUID
 	var isOutage bool
 	worker := Cause{Trigger: WorkerOffline}
-	err := tx.QueryRow(`SELECT id, name, (state = 'offline' OR offline_reason IS 'left_in_gap') AND offline_notified
+	err := tx.QueryRow(`SELECT id, name, (state = 'offline' OR offline_reason IS 'left_in_gap' OR offline_reason IS 'unresponsive') AND offline_notified
 		AND replaced_by IS NULL AND offline_since > ?4 FROM workers
 		WHERE project_no = ?1 AND engine = ?2 AND (queues = '[]' OR ?3 IN (SELECT value FROM json_each(queues)))
 		ORDER BY state = 'online' DESC, offline_since DESC LIMIT 1`, projectNo, engine, queue, tx.Now().Add(-causeLifetime)).

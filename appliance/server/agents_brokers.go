@@ -25,7 +25,7 @@ func (p *agents) buildBrokers(ctx context.Context) error {
 	}
 	p.brokers = broker.New(broker.Options{Store: p.db, Sealer: sealer, Audit: p.auditLog, Hub: p.hub, Clock: p.clock, Open: brokerread.Open,
 		Subscribe: brokerread.Subscribe, Router: p.router, Commands: p.commands,
-		OpenReports: brokerread.OpenReports, OpenPublisher: brokerread.OpenPublisher,
+		OpenReports: brokerread.OpenReports, OpenPublisher: brokerread.OpenPublisher, OpenMailbox: brokerread.OpenMailbox,
 		OnBeat: func(tx *store.Tx, server agent.Peer, report []byte) error {
 			return p.schedules.OnBeatReport(tx, server, report)
 		},

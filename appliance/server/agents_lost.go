@@ -31,6 +31,18 @@ func (p *agents) watchMissing(ctx context.Context) error {
 	return nil
 }
 
+// watchWaiting finds the tasks that neither a queue nor a worker has.
+func (p *agents) watchWaiting(ctx context.Context) error {
+	watch := task.NewWaitingWatch(p.router)
+	loop.Loop{Clock: p.clock, Pause: task.WaitingCheckEvery,
+		Turn: func(ctx context.Context, _ bool) (time.Time, error) {
+			return p.clock.Now().Add(task.WaitingCheckEvery), watch.Check(ctx)
+		},
+		Trouble: func(err error) { p.trouble("look for waiting tasks", err) },
+	}.Run(ctx)
+	return nil
+}
+
 func (p *agents) onLost(tx *store.Tx, projectNo int64, lost []task.LostTask) error {
 	for i := range lost {
 		if err := p.notify.TaskLost(tx, projectNo, &lost[i]); err != nil {

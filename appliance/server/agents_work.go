@@ -22,6 +22,7 @@ func (p *agents) runners(own *offsite.Ownership) []runner {
 		{"automation", own.While(p.rules.Run)},
 		{"automation of absent agents", p.rules.WatchAgents},
 		{"missing tasks", p.watchMissing},
+		{"waiting tasks", p.watchWaiting},
 		{"brokers", p.brokers.Run},
 		{"control of brokers", own.While(p.brokers.RunControl)},
 		{"scheduler", own.While(p.scheduler.Run)},

@@ -191,7 +191,7 @@ func welcome(ctx context.Context, o *cli.Options, cfg *config.Config, a *server.
 	offerConsole(ctx, o, a, program+" console link"+dir)
 	say("")
 	say("Next, in another terminal:")
-	say("  %s brokers set --events%s  # asks for Celery's broker URL, and shows its tasks", program, dir)
+	say("  %s brokers set --events --control%s  # asks for Celery's broker URL, and shows its tasks", program, dir)
 	say("  %s rooms create lobby%s  # creates a chat room", program, dir)
 	if cfg.Archive.Enabled {
 		say("  %s folders add ~/Documents --to /mnt/backup%s  # backs up a directory to another disk", program, dir)

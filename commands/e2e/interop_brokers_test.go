@@ -163,7 +163,7 @@ func (r *rig) writeFile(name, content string) string {
 }
 
 // startRabbitMQ starts Debian's build with its own epmd, all on loopback. The user reader has no permission on any queue, and
-// listener has those that the manual gives for Celery's events.
+// listener and controller have those that the manual gives for Celery's events and for control. The latter may purge the queue unread.
 func (r *rig) startRabbitMQ() (server *daemon, address string) {
 	const program = "/usr/lib/rabbitmq/bin/rabbitmq-server" // the one in /usr/sbin switches to the service's user and files
 	if _, err := os.Stat(program); err != nil {
@@ -177,11 +177,13 @@ func (r *rig) startRabbitMQ() (server *daemon, address string) {
 	r.awaitPort("127.0.0.1:" + epmd) // or RabbitMQ would start one that outlives the test
 	granted := manualCommand(r.t, "rabbitmqctl set_permissions -p VHOST signalbox")
 	listener := fmt.Sprintf(`{"user":"listener","vhost":"shop","configure":%q,"write":%q,"read":%q}`, granted[0], granted[1], granted[2])
+	granted = manualCommands(r.t, "rabbitmqctl set_permissions -p VHOST signalbox")[0]
+	controller := fmt.Sprintf(`{"user":"controller","vhost":"shop","configure":%q,"write":%q,"read":%q}`, granted[0], granted[1], granted[2]+"|^unread$")
 	definitions := r.writeFile("definitions.json", `{"vhosts":[{"name":"shop"}],
 		"users":[{"name":"app","password":"app","tags":""},{"name":"reader","password":"s3cret","tags":""},
-			{"name":"listener","password":"s3cret","tags":""}],
+			{"name":"listener","password":"s3cret","tags":""},{"name":"controller","password":"s3cret","tags":""}],
 		"permissions":[{"user":"app","vhost":"shop","configure":".*","write":".*","read":".*"},
-			{"user":"reader","vhost":"shop","configure":"^$","write":"^$","read":"^$"}, `+listener+`]}`)
+			{"user":"reader","vhost":"shop","configure":"^$","write":"^$","read":"^$"}, `+listener+`, `+controller+`]}`)
 	server = r.startDaemon("rabbitmq", program, append(env, "RABBITMQ_NODENAME=test@localhost", "RABBITMQ_LOGS=-",
 		"RABBITMQ_DIST_PORT="+strconv.Itoa(testkit.FreePort(r.t)), "RABBITMQ_MNESIA_BASE="+r.dir, "RABBITMQ_LOG_BASE="+r.dir,
 		"RABBITMQ_CONF_ENV_FILE="+r.writeFile("env.conf", ""), "RABBITMQ_ENABLED_PLUGINS_FILE="+r.writeFile("plugins", "[]."),

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/gomodule/redigo/redis"
 
@@ -19,15 +20,21 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-// manualCommand returns the words after the prefix of the manual's last line that has it.
-func manualCommand(t testing.TB, prefix string) []string {
+// manualCommands returns the words after the prefix of each of the manual's lines that has it.
+func manualCommands(t testing.TB, prefix string) (all [][]string) {
 	t.Helper()
-	lines := regexp.MustCompile(`(?m)^`+prefix+`(.*)$`).FindAllStringSubmatch(string(testkit.Must(os.ReadFile("../../docs/celery-events.md"))), -1)
-	if len(lines) == 0 {
-		t.Fatalf("the manual has no line %q", prefix)
+	manual := strings.ReplaceAll(string(testkit.Must(os.ReadFile("../../docs/celery-events.md"))), "\\\n", "")
+	for _, line := range regexp.MustCompile(`(?m)^`+prefix+`(.*)$`).FindAllStringSubmatch(manual, -1) {
+		all = append(all, strings.Fields(strings.ReplaceAll(line[1], "'", "")))
 	}
-	return strings.Fields(strings.ReplaceAll(lines[len(lines)-1][1], "'", ""))
+	if len(all) != 2 {
+		t.Fatalf("the manual has %d lines %q, want one with control and one without", len(all), prefix)
+	}
+	return all
 }
+
+// manualCommand is the one that grants no control.
+func manualCommand(t testing.TB, prefix string) []string { return manualCommands(t, prefix)[1] }
 
 // startPlainWorker starts a Celery worker that has no agent.
 func (r *rig) startPlainWorker(env []string, name string, args ...string) *daemon {
@@ -102,14 +109,12 @@ func TestInteropCeleryEventsOnRedis(t *testing.T) {
 	r.says(cli.ExitNotFound, "has no agent", "tasks retry celery:deep")
 	r.says(cli.ExitOK, `"items":[]`, "agents list")
 	r.awaitOutput("worker mute@vm sends no task events", "status")
-	r.produce(env, `{"queue":"forgotten"}`)
-	r.awaitOutput("queue forgotten has no worker", "status") // although two are online, and name no queues
 	if denied := testkit.Must(redis.Values(admin.Do("ACL", "LOG"))); len(denied) > 0 {
 		t.Errorf("Redis has denied commands: %s", denied)
 	}
 
 	testkit.NoError(t, worker.cmd.Process.Signal(syscall.SIGSTOP))
-	r.awaitWorkers("heartbeats offline missed_heartbeats", "heartbeats online")
+	r.awaitWorkers("heartbeats online", "heartbeats unknown unresponsive")
 	testkit.NoError(t, worker.cmd.Process.Signal(syscall.SIGCONT))
 	r.awaitWorkers("heartbeats online", "heartbeats online")
 
@@ -155,35 +160,26 @@ func TestInteropCancelOfANumericIDFails(t *testing.T) {
 	}
 }
 
-func TestInteropAWorkerKilledInItsShutdown(t *testing.T) {
+func TestInteropAShutdownThatQuitEnds(t *testing.T) {
 	t.Parallel()
 	r := newBrokerRig(t)
 	url := r.startRedisOnPort()
 	r.says(cli.ExitOK, `"state":"listening"`, "brokers set --events --url %s", url)
 	env := []string{"INTEROP_BROKER=" + url}
 	worker := r.startPlainWorker(env, "plain", "-E", "--queues", "orders")
-	send := "import events; events.endless.apply_async(task_id='long'); events.endless.apply_async(task_id='held')"
-	if out, err := runProgram(t.Context(), append(r.pythonEnv(), append(env, "PYTHONPATH="+r.tools.source)...), r.tools.python, "-c", send); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
+	r.sendPlain(env, "events.endless.apply_async(task_id='long'); events.endless.apply_async(task_id='held')")
 	r.awaitOutput(`"state":"started"`, "tasks show long")
-	admin := testkit.Must(redis.DialURL(url))
-	defer admin.Close()
-	awaitClient := func(what, pattern string) {
-		r.eventually(what, func() (bool, any) {
-			clients := testkit.Must(redis.String(admin.Do("CLIENT", "LIST")))
-			return regexp.MustCompile(pattern).MatchString(clients), clients
-		})
-	}
-	awaitClient("heartbeats for 30 s", `age=([3-9]\d|\d{3}) idle=[0-2] .* cmd=publish `)
 
 	testkit.NoError(t, worker.cmd.Process.Signal(syscall.SIGTERM))
 	r.awaitOutput("is shutting down", "tasks explain long")
-	awaitClient("a shutdown of 30 s", `idle=([3-9]\d|\d{3}) .* cmd=brpop `)
-	r.says(cli.ExitOK, "is shutting down", "tasks explain long")
-	r.says(cli.ExitOK, `"reserved_count":1`, "queues") // Celery returns what it has prefetched only at the end
+	r.awaitOutput("the outcome of 1 task is not known yet", "status")
+	r.awaitOutput(`"reserved_count":1`, "queues") // Celery returns what it has prefetched only at the end
 	r.says(cli.ExitOK, "has prefetched it, and is shutting down", "tasks explain held")
 
-	testkit.NoError(t, syscall.Kill(-worker.cmd.Process.Pid, syscall.SIGKILL))
-	r.awaitOutput("exited during its shutdown", "tasks explain long")
+	testkit.NoError(t, worker.cmd.Process.Signal(syscall.SIGQUIT))
+	r.awaitOutput("has aborted it", "tasks explain long")
+	r.within(2*time.Minute, "the task is lost", func() (bool, any) {
+		out, _, _ := r.tryCLI("status")
+		return strings.Contains(string(out), "1 task was lost"), string(out)
+	})
 }

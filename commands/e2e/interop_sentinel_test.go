@@ -61,6 +61,8 @@ func TestInteropBrokerSentinel(t *testing.T) {
 	r.awaitOutput("the broker has a new master", "brokers show")
 	r.startPlainWorker(app, "plain")
 	r.awaitWorkers("heartbeats online")
+	r.says(cli.ExitOK, "listening", "brokers set --control")
+	r.says(cli.ExitOK, "pool will grow", "commands issue pool-resize --worker plain@vm --grow 1 --wait")
 	r.expectNotStored("s3cret", "guard3d")
 }
 

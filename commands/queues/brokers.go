@@ -22,7 +22,7 @@ func NewBrokersCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "brokers",
 		Short:   "Read queue depths and Celery's events from Redis or RabbitMQ",
-		Example: "  signalbox brokers set --events\n  signalbox brokers show",
+		Example: "  signalbox brokers set --events --control\n  signalbox brokers show",
 	}
 	cmd.AddCommand(newBrokersSetCommand(opts), newBrokersShowCommand(opts), newBrokersRemoveCommand(opts))
 	return cmd
@@ -48,7 +48,7 @@ workers run with -E. It takes no task and sends nothing to a worker.
 
 With --control, which includes --events, it also writes to the broker: it turns the workers' events on, asks what they do,
 carries out commands such as cancel, and sends exact retries.`,
-		Example: `  signalbox brokers set --control
+		Example: `  signalbox brokers set --events --control
   printenv CELERY_BROKER_URL | signalbox brokers set --url-file - --key-prefix shop:
   signalbox brokers set --url-file rabbitmq.url --ca-file ca.pem --queue mail --queue reports
   signalbox brokers set --engine rq --url-file redis.url`,
@@ -160,7 +160,7 @@ func brokerOutcome(o *cli.Options, b *shape.Broker, eventsChosen bool) error {
 	case b.Events != nil && eventsChosen:
 		o.Out.Say("Workers appear within seconds, and their tasks if they run with -E: see `signalbox workers` and `signalbox tasks list`.")
 	case b.Events == nil && !eventsChosen && b.Engine == engine.Celery:
-		o.Out.Say("To see tasks and workers without an agent, run `signalbox brokers set --events`.")
+		o.Out.Say("To see tasks and workers without an agent, run `signalbox brokers set --events --control`.")
 	}
 	return nil
 }

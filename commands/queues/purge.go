@@ -27,10 +27,10 @@ func newQueuesPurgeCommand(opts *cli.Options) *cobra.Command {
 		Use:   "purge QUEUE",
 		Short: "Delete all waiting tasks of a queue, after showing how many there are",
 		Long: `Delete all waiting tasks of a queue. The command shows the last reported depth and asks you to type the queue's name. The
-agent counts again and refuses if the depth has changed: check the queue and try again, or skip the check with --force.
+queue is counted again: the server refuses if it holds more, and an agent if the depth has changed. --force skips that check.
 In scripts, use --yes with --depth N or --force. Needs the admin role.
 
-The exit code is 0 when the queue was purged, 1 when the agent refused or failed, 7 without a response within --timeout.`,
+The exit code is 0 when the queue was purged, 1 when the purge was refused or failed, 7 without a response within --timeout.`,
 		Example: `  signalbox queues purge mail
   signalbox queues purge mail --engine celery --agent web-1 --depth 120 --yes`,
 		Args: cobra.ExactArgs(1),
@@ -68,12 +68,12 @@ The exit code is 0 when the queue was purged, 1 when the agent refused or failed
 			if !force {
 				body.ObservedDepth = new(int64(depth))
 			}
-			return purge(cmd.Context(), opts, s, body, f, depth)
+			return purge(cmd.Context(), opts, s, body, f)
 		},
 	}
 	fs := cmd.Flags()
 	fs.StringVar(&engine, "engine", "", "engine of the queue, when several have one of this name")
-	fs.StringVar(&f.agent, "agent", "", "agent: name, id or unique id prefix (default: the project's only agent)")
+	fs.StringVar(&f.agent, "agent", "", "agent: name, id or unique id prefix (default: the server, or the project's only agent)")
 	fs.IntVar(&depth, "depth", 0, "number of waiting tasks that you expect (default: as last measured)")
 	fs.BoolVarP(&yes, "yes", "y", false, "do not ask for the name of the queue")
 	fs.BoolVar(&force, "force", false, "purge regardless of the current depth")
@@ -142,7 +142,7 @@ func askName(o *cli.Options, yes bool, name string, depth int, force bool) error
 }
 
 // purge issues the command and waits for its result.
-func purge(ctx context.Context, o *cli.Options, s *cli.Scope, body shape.PurgeQueue, f issueFlags, depth int) error {
+func purge(ctx context.Context, o *cli.Options, s *cli.Scope, body shape.PurgeQueue, f issueFlags) error {
 	agentID, err := namedAgent(ctx, s, f.agent)
 	if err != nil {
 		return err
@@ -157,13 +157,5 @@ func purge(ctx context.Context, o *cli.Options, s *cli.Scope, body shape.PurgeQu
 		}
 		return err
 	}
-	err = waitFor(ctx, o, s, c, f.timeout)
-	var ended cli.Record[shape.Command]
-	if err == nil || body.Force || s.Get(ctx, s.Path("commands", c.V.ID), nil, &ended) != nil || ended.V.Status != "failed" {
-		return err
-	}
-	exit := cli.Exitf(cli.ExitFailed, "queue %s was not purged: %s", cli.OneLine(body.Queue), cli.OneLine(cli.Text(ended.V.Error)))
-	exit.Hint = fmt.Sprintf("the agent measures the queue again and refuses when it does not hold the %d tasks that were confirmed: count "+
-		"again, with `signalbox queues` or at the broker, and purge again, or use --force", depth)
-	return exit
+	return waitFor(ctx, o, s, c, f.timeout)
 }

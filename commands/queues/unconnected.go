@@ -28,6 +28,6 @@ func stepToConnect(o *cli.Options) func(context.Context) string {
 		case len(agents) > 0:
 			return "No agent has connected yet. Start your worker with the environment that `signalbox agents create NAME` printed."
 		}
-		return "Nothing reports tasks yet. For Celery, run `signalbox brokers set --events`; for any engine, `signalbox agents create NAME`."
+		return "Nothing reports tasks yet. For Celery, run `signalbox brokers set --events --control`; for any engine, `signalbox agents create NAME`."
 	}
 }

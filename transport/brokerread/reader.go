@@ -116,7 +116,7 @@ func (r *reader) try(ctx context.Context, index int, names []string) (_ broker.R
 	}
 	reading := broker.Reading{Counts: counts, Warning: strings.Join(warnings, " ")}
 	if redis, ok := r.session.(*redisSession); ok {
-		reading.Hosts, reading.Unacked, reading.Reserved = redis.hosts, redis.unacked, redis.reserved
+		reading.Hosts, reading.Unacked = redis.hosts, redis.unacked
 		if err == nil {
 			err = r.addWrites(redis, &reading)
 		}

@@ -14,7 +14,6 @@ import (
 
 	"signalbox/appliance/agent/broker"
 	"signalbox/appliance/agent/engine"
-	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/secret"
 )
@@ -34,13 +33,9 @@ type redisSession struct {
 
 	unackedSearch unackedSearch
 
-	hosts          map[string]string   // of RQ's workers, by name
-	unacked        []string            // ids of Celery's tasks
-	reserved       []task.ReservedTask // those that are due
-	reservedBefore map[string]uint32   // a checksum of those that were due, by queue
-
-	lists       []celeryList // those that were not empty at the last count; nil: that may have missed messages
-	listedOfOne int
+	hosts          map[string]string // of RQ's workers, by name
+	unacked        []string          // ids of Celery's tasks
+	reservedBefore map[string]uint32 // a checksum of those that were due, by queue
 
 	info                redisInfo // of the last read; nil: it gave none
 	readsWithoutInfo    int       // that are still to come
@@ -50,7 +45,7 @@ type redisSession struct {
 }
 
 func newRedis(s broker.Settings) *redisSession {
-	return &redisSession{Settings: s, cursor: "0", found: map[string]bool{}, wasCounted: map[string]bool{}, listedOfOne: listedOfOne}
+	return &redisSession{Settings: s, cursor: "0", found: map[string]bool{}, wasCounted: map[string]bool{}}
 }
 
 func (r *redisSession) begin(conn net.Conn, a broker.Address) error {

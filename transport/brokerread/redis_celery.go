@@ -15,7 +15,6 @@ import (
 
 	"signalbox/appliance/agent/broker"
 	"signalbox/appliance/agent/celeryevent"
-	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/rawjson"
 )
@@ -47,7 +46,6 @@ type bindings struct {
 }
 
 func (r *redisSession) countCelery(known []string) (counts []broker.Count, warnings []string, err error) {
-	r.lists = nil
 	bound, err := r.readBindings(known)
 	if err != nil {
 		return nil, nil, err
@@ -68,14 +66,10 @@ func (r *redisSession) countCelery(known []string) (counts []broker.Count, warni
 	if err != nil {
 		return nil, nil, err
 	}
-	filled := []celeryList{}
 	for i, name := range names {
 		c := broker.Count{Queue: name}
 		for j := i * priorities; j < (i+1)*priorities; j++ {
 			c.Waiting += length(lengths[j])
-			if length(lengths[j]) > 0 {
-				filled = append(filled, celeryList{name, lists[j]})
-			}
 		}
 		// Redis keeps no empty lists, so only a binding tells an empty queue from one that is somewhere else. FLUSHALL deletes the
 		// binding with the tasks, so a queue that was here is still counted.
@@ -95,9 +89,6 @@ func (r *redisSession) countCelery(known []string) (counts []broker.Count, warni
 	malformed, err := r.countUnacked(counts, bound.queues)
 	if r.unackedSearch.foundOther {
 		warnings = append(warnings, otherUnackedKey)
-	}
-	if err == nil && len(warnings) == 0 && r.unackedSearch.isUsual {
-		r.lists = filled
 	}
 	if malformed > 0 {
 		warnings = append(warnings, human.Plural(malformed, "reserved message is", "reserved messages are")+" malformed and not counted.")
@@ -170,7 +161,7 @@ func separatorOf(binding, exchange string) string {
 
 // countUnacked adds the tasks that workers hold. Their ids, queues and times are only in the messages, which are read and dropped.
 func (r *redisSession) countUnacked(counts []broker.Count, queues map[route]string) (malformed int, err error) {
-	r.unacked, r.reserved = nil, nil
+	r.unacked = nil
 	reserved, scheduled, now := map[string]int64{}, map[string]int64{}, time.Now()
 	checksums := map[string]uint32{}
 	malformed, err = r.eachUnacked(func(tag []byte, message unackedMessage) {
@@ -180,7 +171,6 @@ func (r *redisSession) countUnacked(counts []broker.Count, queues map[route]stri
 		} else {
 			reserved[queue]++
 			checksums[queue] ^= crc32.ChecksumIEEE(tag)
-			r.reserved = append(r.reserved, task.ReservedTask{TaskID: message.taskID, Name: message.name, Queue: queue, ETA: due})
 		}
 		r.unacked = append(r.unacked, message.taskID)
 	})
@@ -235,8 +225,8 @@ func (r *redisSession) eachUnacked(visit func(tag []byte, m unackedMessage)) (ma
 
 // unackedMessage is what is read of a message that a worker holds.
 type unackedMessage struct {
-	taskID, name, eta string
-	to                route
+	taskID, eta string
+	to          route
 }
 
 // readUnacked reads a list of message, exchange and routing key.
@@ -248,8 +238,8 @@ func readUnacked(text []byte) (m unackedMessage, ok bool) {
 	defer doc.Release()
 	list := doc.Root()
 	headers := list.Index(0).Get("headers")
-	m.taskID = taskIDOf(list.Index(0))
-	m.name = celeryevent.Text(headers.Get("task"))
+	// The headers of Celery's protocol 1 have no id.
+	m.taskID = cmp.Or(celeryevent.Text(headers.Get("id")), celeryevent.Text(list.Index(0).Get("properties").Get("correlation_id")))
 	m.eta = celeryevent.Text(headers.Get("eta"))
 	m.to = route{celeryevent.Text(list.Index(1)), celeryevent.Text(list.Index(2))}
 	return m, list.Index(0).Kind() == rawjson.Object

@@ -2,20 +2,17 @@ package brokerread
 
 import (
 	"context"
-	"strconv"
+	"slices"
 	"strings"
-	"time"
 
 	"github.com/gomodule/redigo/redis"
-
-	"signalbox/appliance/agent/task"
 )
 
 // maxListedClients keeps a large Redis from spending its time on CLIENT LIST.
 const maxListedClients = 2000
 
 // Connections implements broker.Reader. A failure is no outage: the user may lack the permission, and a proxy may hang up.
-func (r *reader) Connections(ctx context.Context) []task.BrokerConnection {
+func (r *reader) Connections(ctx context.Context) *int64 {
 	session, isRedis := r.session.(*redisSession)
 	if !isRedis || r.conn == nil || session.info.number("connected_clients") > maxListedClients {
 		return nil
@@ -27,9 +24,9 @@ func (r *reader) Connections(ctx context.Context) []task.BrokerConnection {
 	conn := r.conn
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	session.limit.budget = maxReplyBytes
-	text, err := redis.String(session.conn.Do("CLIENT", "LIST"))
+	text, err := redis.String(session.conn.Do("CLIENT", "LIST", "TYPE", "pubsub"))
 	if err == nil {
-		return parseClients(text, r.address.Database)
+		return new(countSubscribers(text, r.address.Database))
 	}
 	session.readsWithoutClients = infoPause
 	if _, isRefused := errorCode(err); !isRefused {
@@ -38,36 +35,16 @@ func (r *reader) Connections(ctx context.Context) []task.BrokerConnection {
 	return nil
 }
 
-// parseClients keeps the connections of a database.
-func parseClients(text, database string) []task.BrokerConnection {
-	all := []task.BrokerConnection{}
-	for line := range strings.Lines(text) {
-		fields := map[string]string{}
-		for field := range strings.FieldsSeq(line) {
-			name, value, _ := strings.Cut(field, "=")
-			fields[name] = value
-		}
-		if fields["db"] == database {
-			all = append(all, task.BrokerConnection{ID: fields["id"], Age: seconds(fields["age"]), Idle: seconds(fields["idle"]), Role: roleOf(fields)})
+// countSubscribers counts the clients of a database that listen to patterns, as workers do for the control channel and for each other.
+func countSubscribers(clients, database string) (n int64) {
+	for line := range strings.Lines(clients) {
+		fields := strings.Fields(line)
+		if slices.Contains(fields, "db="+database) && !slices.Contains(fields, "psub=0") {
+			n++
 		}
 	}
-	return all
-}
-
-func seconds(text string) time.Duration {
-	n, _ := strconv.ParseInt(text, 10, 32)
-	return time.Duration(n) * time.Second
-}
-
-// roleOf goes by the commands that Kombu uses.
-func roleOf(client map[string]string) task.ConnectionRole {
-	switch {
-	case client["cmd"] == "brpop":
-		return task.Taker
-	case client["cmd"] == "publish":
-		return task.Publisher
-	case client["psub"] != "" && client["psub"] != "0":
-		return task.Subscriber
+	if database == "0" { // the server's own subscription selects no database
+		n--
 	}
-	return task.OtherClient
+	return max(n, 0)
 }

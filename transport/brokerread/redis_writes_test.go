@@ -12,7 +12,6 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"signalbox/appliance/agent/broker"
-	"signalbox/appliance/agent/task"
 	"signalbox/appliance/appliancetest/testkit"
 )
 
@@ -102,16 +101,16 @@ func TestAMissingPermissionIsNamed(t *testing.T) {
 	}
 }
 
-func TestTheConnectionsOfTheDatabaseAreKeptWithTheirRoles(t *testing.T) {
+func TestOnlyTheSubscribersOfTheDatabaseAreCounted(t *testing.T) {
 	t.Parallel()
-	got := parseClients(`id=3 addr=127.0.0.1:49246 name= age=22 idle=9 flags=N db=0 sub=0 psub=0 cmd=brpop user=default
-id=4 addr=127.0.0.1:49262 name= age=22 idle=9 flags=N db=0 sub=0 psub=0 cmd=exec user=default
-id=5 addr=127.0.0.1:49264 name= age=22 idle=1 flags=b db=1 sub=0 psub=0 cmd=brpop user=default
-id=8 addr=127.0.0.1:49274 name= age=20 idle=20 flags=P db=0 sub=0 psub=1 cmd=psubscribe user=default
-id=9 addr=127.0.0.1:49280 name= age=20 idle=2 flags=N db=0 sub=0 psub=0 cmd=publish user=default
-`, "0")
-	want := fmt.Sprintf("[{3 22s 9s %d} {4 22s 9s %d} {8 20s 20s %d} {9 20s 2s %d}]", task.Taker, task.OtherClient, task.Subscriber, task.Publisher)
-	if fmt.Sprint(got) != want {
-		t.Errorf("%v, want %s", got, want)
+	const clients = `id=3 addr=127.0.0.1:49246 name= age=22 idle=9 flags=P db=0 sub=0 psub=1 cmd=psubscribe user=signalbox
+id=4 addr=127.0.0.1:49262 name= age=22 idle=9 flags=P db=1 sub=3 psub=0 cmd=subscribe user=default
+id=5 addr=127.0.0.1:49264 name= age=22 idle=1 flags=P db=1 sub=0 psub=1 cmd=psubscribe user=default
+id=8 addr=127.0.0.1:49274 name= age=20 idle=20 flags=P db=10 sub=0 psub=2 cmd=psubscribe user=default
+`
+	for database, want := range map[string]int64{"0": 0, "1": 1, "2": 0, "10": 1} {
+		if got := countSubscribers(clients, database); got != want {
+			t.Errorf("database %s has %d, want %d", database, got, want)
+		}
 	}
 }

@@ -90,7 +90,7 @@ func (v *visit) brokerForm(b shape.Broker, events bool, choice, url field) *form
 				"with recognizable secrets and email addresses masked."},
 			field{Name: "control", Kind: "checkbox", Value: tickedIf(b.Control), Label: "Control Celery’s workers (recommended)",
 				Help: "Needs the events. Signalbox then writes to the broker: it asks workers what they do, cancels tasks and sends exact retries."})
-		f.CLI = v.cli("brokers", "set", "--control")
+		f.CLI = v.cli("brokers", "set", "--events", "--control")
 	}
 	return f
 }

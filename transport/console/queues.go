@@ -119,7 +119,7 @@ func queueConsumers(workers []shape.Worker) (consumers map[queueKey]int, complet
 	return consumers, complete
 }
 
-// purgeQueueForm sends the depth that the visitor saw, not the latest: the agent then refuses to delete more than was confirmed.
+// purgeQueueForm sends the depth that the visitor saw, not the latest: no more is then deleted than was confirmed.
 func purgeQueueForm(v *visit) (*form, error) {
 	var queues []shape.Queue
 	if err := v.get(apiQuery(v.api("queues"), shape.FleetQuery{Search: v.PathValue("id")}), &queues); err != nil {
@@ -139,7 +139,7 @@ func purgeQueueForm(v *visit) (*form, error) {
 			Text: []string{"This deletes all tasks that wait in the queue, and cannot be undone. " + measured},
 			Fields: []field{
 				{Name: "observed_depth", Label: "Tasks you expect to delete", Kind: "number", Value: plain(q.PendingCount),
-					Help: "The agent counts again, and deletes nothing if the number differs."},
+					Help: "They are counted again, and nothing is deleted if there are more."},
 				{Name: "force", Label: "Purge however many there are", Kind: "checkbox"}}},
 		body: func() (shape.CommandRequest, error) {
 			if v.value("force") != "" {

@@ -37,7 +37,11 @@ func (v *visit) newTaskOrder(verb, action string) (*taskOrder, error) {
 	t := o.task
 	o.form = &form{Title: verb + " " + clip(80, t.Name), Cancel: v.projectURL("tasks", t.Engine, t.TaskID),
 		CLI: v.cli("tasks", strings.ToLower(verb), t.Engine+":"+t.TaskID)}
-	var err error
+	byServer, err := v.serverControls(t.Engine)
+	if err != nil || byServer && action == "cancel_task" {
+		o.agents = []shape.Agent{{State: string(agent.Online)}} // A command that names no agent goes to the server.
+		return o, err
+	}
 	if o.agents, err = v.agentsFor(t.Engine, t.TaskID, action); len(o.agents) == 0 {
 		o.form.Text = []string{"No agent of this project can " + strings.ToLower(verb) + " " + t.Engine + " tasks. The Agents page shows what each one offers."}
 	}

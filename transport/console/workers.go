@@ -237,11 +237,12 @@ func (d *workerData) readWork(v *visit) error {
 	return v.getIfAllowed(v.api("tasks", d.Engine, d.LastFinishedTaskID), &d.LastTask)
 }
 
-// controls returns the buttons for what an agent of the worker's engine can do.
+// controls returns the buttons for what the server or an agent of the worker's engine can do.
 func (d *workerData) controls(v *visit) (actions []action, err error) {
 	var agents []shape.Agent
-	err = v.getIfAllowed(v.api("agents"), &agents)
-	able := func(capability string) bool { return len(agentsOffering(agents, d.Engine, capability)) > 0 }
+	byServer, err := v.serverControls(d.Engine)
+	err = cmp.Or(err, v.getIfAllowed(v.api("agents"), &agents))
+	able := func(capability string) bool { return byServer || len(agentsOffering(agents, d.Engine, capability)) > 0 }
 	for _, c := range []struct{ label, page, capability string }{
 		{"Resize pool…", "pool", "pool_grow"}, {"Rate limit…", "rate-limit", "rate_limit"}, {"Restart…", "restart", ""},
 	} {

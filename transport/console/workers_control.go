@@ -9,13 +9,19 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-// control is a form that has an agent do something to a worker or a queue.
+// control is a form that has the server or an agent do something to a worker or a queue.
 type control struct {
 	form
 	route      string // below commands/
 	capability string // that the agent must offer; "" when all can do it
 	flags      []any  // of `commands issue`
 	body       func() (shape.CommandRequest, error)
+}
+
+// serverControls reports whether the server itself carries out the commands for an engine's workers, queues and cancels.
+func (v *visit) serverControls(engine string) (bool, error) {
+	b, err := v.celeryBroker()
+	return b != nil && b.Control && b.Engine == engine, err
 }
 
 // agentsOffering returns the agents that can take a command, the online ones alone if there are any. An agent that connects by
@@ -44,26 +50,22 @@ func (c control) build(v *visit, engine string) (*form, error) {
 	if err := v.need(http.MethodPost, route); err != nil {
 		return nil, err
 	}
-	var agents []shape.Agent
-	if err := v.get(v.api("agents"), &agents); err != nil {
+	byServer, err := v.serverControls(engine)
+	if err != nil {
 		return nil, err
 	}
-	if agents = agentsOffering(agents, engine, c.capability); len(agents) == 0 {
-		return &form{Title: f.Title, Cancel: f.Cancel, Text: []string{"No agent of this project can do this for " + engine + "."}}, nil
-	}
-	if agents[0].State != "online" {
-		f.Text = append(f.Text, "No agent that can do this is online. The command waits for a short time, then times out.")
-	}
-	through, name := field{Name: "agent_id", Kind: "hidden", Value: agents[0].ID}, agents[0].Name
-	if len(agents) > 1 { // they may belong to different brokers, so none is chosen for the visitor
-		through, name = field{Name: "agent_id", Label: "Send through", Kind: "select", Required: true, Options: []option{{Label: "Choose an agent"}},
-			Help: "The agent of the deployment that this belongs to."}, "AGENT"
-		for _, a := range agents {
-			through.Options = append(through.Options, option{Value: a.ID, Label: a.Name})
+	words := []any{"commands", "issue", c.route}
+	if !byServer {
+		var agents []shape.Agent
+		if err := v.get(v.api("agents"), &agents); err != nil {
+			return nil, err
 		}
+		if agents = agentsOffering(agents, engine, c.capability); len(agents) == 0 {
+			return &form{Title: f.Title, Cancel: f.Cancel, Text: []string{"No agent of this project can do this for " + engine + "."}}, nil
+		}
+		words = append(words, "--agent", chooseAgent(f, agents))
 	}
-	f.Fields = append(f.Fields, through)
-	f.CLI = v.cli(append([]any{"commands", "issue", c.route, "--agent", name, "--engine", engine}, c.flags...)...)
+	f.CLI = v.cli(slices.Concat(words, []any{"--engine", engine}, c.flags)...)
 	f.Do = func() (*page, error) {
 		body, err := c.body()
 		if err != nil {
@@ -78,6 +80,23 @@ func (c control) build(v *visit, engine string) (*form, error) {
 		return goTo(v.projectURL("commands", issued.ID)), err
 	}
 	return f, nil
+}
+
+// chooseAgent adds the field for the agent, and returns its name for a command line.
+func chooseAgent(f *form, agents []shape.Agent) string {
+	if agents[0].State != "online" {
+		f.Text = append(f.Text, "No agent that can do this is online. The command waits for a short time, then times out.")
+	}
+	through, name := field{Name: "agent_id", Kind: "hidden", Value: agents[0].ID}, agents[0].Name
+	if len(agents) > 1 { // they may belong to different brokers, so none is chosen for the visitor
+		through, name = field{Name: "agent_id", Label: "Send through", Kind: "select", Required: true, Options: []option{{Label: "Choose an agent"}},
+			Help: "The agent of the deployment that this belongs to."}, "AGENT"
+		for _, a := range agents {
+			through.Options = append(through.Options, option{Value: a.ID, Label: a.Name})
+		}
+	}
+	f.Fields = append(f.Fields, through)
+	return name
 }
 
 func workerDialog(ask func(*visit, *shape.Worker) control) func(*visit) (*form, error) {
@@ -99,8 +118,8 @@ func workerCommand(w *shape.Worker) shape.WorkerCommand {
 func restartWorkerForm(_ *visit, w *shape.Worker) control {
 	effect := "The agent’s own process exits, if it has run for a minute and has a supervisor that starts it again."
 	if w.Engine == "celery" {
-		effect = "The processes of its pool are replaced. This needs the prefork pool and worker_pool_restarts = True, and takes " +
-			"about a minute to be confirmed."
+		effect = "The processes of its pool are replaced. This needs the prefork pool and worker_pool_restarts = True. " +
+			"Through an agent, it takes about a minute to be confirmed."
 	}
 	return control{route: "restart-worker", form: form{Title: "Restart " + w.Name + "?", Verb: "Restart worker", Danger: true,
 		Text: []string{effect, "It was running " + count(w.ActiveTasks, "task") + " at its last report."}},

@@ -86,10 +86,9 @@ type Count struct {
 
 // Reading is the outcome of one read. Its texts quote neither the broker nor a library.
 type Reading struct {
-	Counts           []Count             // of the queues that the broker has
-	Hosts            map[string]string   // of workers, by name
-	Unacked          []string            // ids of the Celery tasks that workers have taken and not acknowledged
-	Reserved         []task.ReservedTask // those of them that are due
+	Counts           []Count           // of the queues that the broker has
+	Hosts            map[string]string // of workers, by name
+	Unacked          []string          // ids of the Celery tasks that workers have taken and not acknowledged
 	Writes           Writes
 	WritesArePartial bool   // see Intake
 	Error            string // as in Broker
@@ -100,10 +99,8 @@ type Reading struct {
 type Reader interface {
 	// Read counts the named queues, and those that the broker can list.
 	Read(ctx context.Context, names []string) Reading
-	// List returns the Celery tasks in the queues of the last Read; nil if the broker does not show them.
-	List(ctx context.Context) *task.Listing
-	// Connections returns those of Celery's workers; nil if the broker does not show them. It follows a successful Read.
-	Connections(ctx context.Context) []task.BrokerConnection
+	// Connections counts those of Celery's workers on Redis; nil if it does not show them. It follows a successful Read.
+	Connections(ctx context.Context) *int64
 	// TryPublishing sends an empty message that nobody gets, if the broker is RabbitMQ. It follows a successful Read.
 	TryPublishing(ctx context.Context) Writes
 	Close()
@@ -144,6 +141,8 @@ type Options struct {
 	OpenPublisher func(Settings) Publisher
 	// OnBeat stores the schedule that the Python module has reported from beat.
 	OnBeat func(tx *store.Tx, server agent.Peer, report []byte) error
+	// OpenMailbox's context bounds only the opening.
+	OpenMailbox func(context.Context, Settings) (Mailbox, error)
 	// Grace is how long an outage must last before it raises an alert.
 	Grace time.Duration
 	// OnDepths and OnOutage run in the transaction that stores their cause. OnOutage is called once for each outage.

@@ -29,7 +29,15 @@ type control struct {
 
 // actions are the commands that the server carries out itself. Several run at the same time, each for at most readTimeout.
 var actions = map[string]func(*control, context.Context, command.Command) command.Outcome{
-	"retry_task": (*control).retry,
+	"retry_task":      (*control).retry,
+	"cancel_task":     withMailbox((*control).cancelTask),
+	"restart_worker":  withMailbox((*control).restartWorker),
+	"pool_grow":       withMailbox((*control).growPool),
+	"pool_shrink":     withMailbox((*control).shrinkPool),
+	"rate_limit":      withMailbox((*control).limitRate),
+	"add_consumer":    withMailbox((*control).addConsumer),
+	"cancel_consumer": withMailbox((*control).cancelConsumer),
+	"purge_queue":     withMailbox((*control).purgeQueue),
 }
 
 // Actions names them, for command.Options.
@@ -106,6 +114,7 @@ func (s *Service) startControl(ctx context.Context, b *Broker) (stop func(), err
 	var work sync.WaitGroup
 	work.Go(func() { c.takeReports(ctx) })
 	work.Go(func() { c.serveCommands(ctx) })
+	work.Go(func() { c.askWorkers(ctx) })
 	return func() {
 		cancel()
 		work.Wait()

@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/trend"
 	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/kit/optional"
 	"signalbox/store"
 )
 
@@ -95,7 +96,6 @@ func (s *Service) poll(ctx context.Context, reader Reader, b *Broker) error {
 	if err != nil {
 		return err
 	}
-	wantsListing := b.Engine == Celery && s.o.Router.WantsListing(b.ProjectNo)
 	reading := s.read(ctx, reader, b, names)
 	if ctx.Err() != nil { // the server stops, which says nothing about the broker
 		return nil
@@ -107,38 +107,31 @@ func (s *Service) poll(ctx context.Context, reader Reader, b *Broker) error {
 		}
 		return s.record(tx, &stored, reading)
 	})
-	if b.Events {
-		s.o.Router.Consumed(b.ProjectNo, s.consumption(ctx, reader, b, &reading))
-	}
-	if wantsListing && reading.Error == "" {
-		s.list(ctx, reader, b)
+	if b.Engine == Celery {
+		s.o.Router.Read(b.ProjectNo, ofWorkers(ctx, reader, b, &reading))
 	}
 	return err
 }
 
-// consumption is what tells a silent worker that is busy from one that is gone.
-func (s *Service) consumption(ctx context.Context, reader Reader, b *Broker, r *Reading) task.Consumption {
-	c := task.Consumption{Reserved: r.Reserved, Consumers: map[string]int64{}}
+// ofWorkers is what a reading shows of Celery's workers.
+func ofWorkers(ctx context.Context, reader Reader, b *Broker, r *Reading) (shown task.BrokerReading) {
 	for _, count := range r.Counts {
 		if count.Consumers != nil {
-			c.Consumers[count.Queue] = *count.Consumers
+			shown.Connections = new(optional.Value(shown.Connections) + *count.Consumers)
+		}
+		if count.Reserved != nil && shown.Reserved == nil {
+			shown.Reserved = map[string]bool{}
+			for _, id := range r.Unacked {
+				shown.Reserved[id] = true
+			}
 		}
 	}
-	if r.Error == "" && s.o.Router.NeedsConnections(b.ProjectNo) {
+	if b.Events && b.Kind == Redis && r.Error == "" {
 		ctx, cancel := context.WithTimeout(ctx, connectionsTimeout)
 		defer cancel()
-		c.Connections = reader.Connections(ctx)
+		shown.Connections = reader.Connections(ctx)
 	}
-	return c
-}
-
-// list passes on which tasks the broker holds.
-func (s *Service) list(ctx context.Context, reader Reader, b *Broker) {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
-	defer cancel()
-	if listing := reader.List(ctx); listing != nil {
-		s.o.Router.Listed(b.ProjectNo, listing)
-	}
+	return shown
 }
 
 func (s *Service) open(b *Broker) Reader {
@@ -152,10 +145,9 @@ const undecryptableURL = "has a URL that the master secret cannot decrypt: add t
 
 type undecryptable struct{}
 
-func (undecryptable) Close()                                              {}
-func (undecryptable) List(context.Context) *task.Listing                  { return nil }
-func (undecryptable) Connections(context.Context) []task.BrokerConnection { return nil }
-func (undecryptable) TryPublishing(context.Context) Writes                { return WritesUnknown }
+func (undecryptable) Close()                               {}
+func (undecryptable) Connections(context.Context) *int64   { return nil }
+func (undecryptable) TryPublishing(context.Context) Writes { return WritesUnknown }
 func (undecryptable) Read(context.Context, []string) Reading {
 	return Reading{Error: undecryptableURL}
 }

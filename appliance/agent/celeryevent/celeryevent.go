@@ -38,13 +38,19 @@ const (
 	TaskRetried     Type = "task-retried"
 	TaskRevoked     Type = "task-revoked"
 	TaskRejected    Type = "task-rejected"
+	TaskCancelled   Type = "task-cancelled" // by Celery itself, in a cold shutdown or after it has lost its broker
 )
 
 var types = [...]Type{WorkerOnline, WorkerHeartbeat, WorkerOffline, TaskSent, TaskReceived, TaskStarted, TaskSucceeded, TaskFailed,
-	TaskRetried, TaskRevoked, TaskRejected}
+	TaskRetried, TaskRevoked, TaskRejected, TaskCancelled}
 
 // OfWorker reports whether the event is about a worker and not a task.
 func (t Type) OfWorker() bool { return t == WorkerOnline || t == WorkerHeartbeat || t == WorkerOffline }
+
+// EndsRun reports whether the task no longer runs on the event's worker.
+func (t Type) EndsRun() bool {
+	return !t.OfWorker() && t != TaskSent && t != TaskReceived && t != TaskStarted
+}
 
 // Event is one event. What it does not have is zero.
 type Event struct {

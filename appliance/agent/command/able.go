@@ -20,7 +20,8 @@ type Standing struct {
 	ID       uuid.UUID
 	Name     string
 	State    agent.State
-	Reported bool   // its inventory lists the engine; otherwise it has reported none
+	Reported bool // its inventory lists the engine; otherwise it has reported none
+	IsServer bool
 	Able     bool   // it can take the action now
 	Reason   string // why it cannot; "" for one that can
 	rank     int
@@ -57,7 +58,7 @@ func (c *Commands) AbleIn(tx store.Reader, projectNo int64, action, engine strin
 		return nil, err
 	}
 	if serves && engine == published.Celery {
-		out = append(out, Standing{No: server.No, ID: server.ID, Name: server.Name, Able: true, rank: -1})
+		out = append(out, Standing{No: server.No, ID: server.ID, Name: server.Name, IsServer: true, Able: true, rank: -1})
 	}
 	for i := range agents {
 		a := &agents[i]

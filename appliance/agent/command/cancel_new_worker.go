@@ -110,12 +110,12 @@ func mayRepeatForNewWorker(cancel task.Cancel, now time.Time) bool {
 	return cancel.CommandNo != 0 && cancel.Repeats < maxNewWorkerRepeats && now.Sub(cancel.RepeatedAt) >= pause
 }
 
-// firstAble returns the first of the preferred agents that is able, or else the best one.
+// firstAble returns the server, which hears the answers, or the first of the preferred agents that is able, or else the best one.
 func firstAble(agents []Standing, preferred ...int64) int64 {
 	for _, no := range preferred {
 		for _, a := range agents {
-			if a.Able && a.No == no {
-				return no
+			if a.IsServer || a.Able && a.No == no {
+				return a.No
 			}
 		}
 	}

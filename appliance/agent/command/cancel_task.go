@@ -50,6 +50,15 @@ func (c *Commands) repeatCancel(tx *store.Tx, projectNo int64, engine, taskID st
 	return err == nil, err
 }
 
+// RunningOn names the worker that runs a Celery task; "" if none is known to.
+func RunningOn(tx store.Reader, projectNo int64, taskID string) (string, error) {
+	t, err := task.Select(tx, projectNo, "celery", taskID)
+	if err != nil || latestRunState(&t) != task.Started || !t.LostAt.IsZero() {
+		return "", store.NoRowIsZero(err)
+	}
+	return optional.Value(t.WorkerName), nil
+}
+
 // OfWaitingTask reports whether the command cancels a task that is not known to have started or ended by now.
 func (c Command) OfWaitingTask() bool {
 	return c.Action == "cancel_task" && (c.TaskState == "" || task.IsWaiting(c.TaskState))

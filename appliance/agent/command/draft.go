@@ -152,8 +152,10 @@ func (c *Commands) normalise(tx store.Reader, d *draft, target *Agent) ([]byte, 
 			return nil, err
 		}
 	case "purge_queue":
-		drop = "observed_depth"
-		c.confirmPurge(d, target, set)
+		if !target.IsServer { // which compares the depths itself
+			drop = "observed_depth"
+			c.confirmPurge(d, target, set)
+		}
 	case "bulk_retry":
 		priorities, err := d.taskPriorities(tx, target.ProjectNo)
 		if err != nil {

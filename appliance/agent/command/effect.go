@@ -107,7 +107,7 @@ func judgeCancel(tx *store.Tx, cmd Command, result rawjson.Value) (effect, error
 	case err != nil:
 		return effect{}, err
 	case unmatched:
-		return noEffect("nothing was cancelled: the agent can cancel only tasks whose task_id is a string"), nil
+		return noEffect("nothing was cancelled: only tasks whose task_id is a string can be cancelled"), nil
 	// Outside Celery a failed task may wait for another attempt under its id.
 	case state == task.Success, terminates && state == task.Failure && t.UpdatedAt.Before(cmd.IssuedAt):
 		return alreadyEnded(&t), nil

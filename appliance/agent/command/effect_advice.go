@@ -11,6 +11,8 @@ import (
 
 const bulkNeedsIDs = "the agent retries only the tasks named in filter.task_ids; `signalbox bulk-retries start --state failure` selects by a filter"
 
+const serverPurges = "with `signalbox brokers set --control`, the server purges by itself"
+
 // errorAdvice names the setting or the way out where the published agents' errors do not.
 var errorAdvice = [...]struct{ part, advice string }{
 	{"arq abort was not confirmed", "an arq worker aborts jobs only with allow_abort_jobs = True"},
@@ -18,6 +20,9 @@ var errorAdvice = [...]struct{ part, advice string }{
 	{"could not resolve task name", WhenArgumentsAreKept},
 	{"did not store the original arguments", WhenArgumentsAreKept},
 	{"requires an explicit task_ids list", bulkNeedsIDs},
+	{"purge_queue: confirm_token mismatch", "Celery's agent also says so if it miscounts because of global_keyprefix, or if Z4J_HMAC_SECRET " +
+		"is not in its environment; " + serverPurges},
+	{"purge_queue: cannot measure current depth", "on Redis, Celery's agent cannot count a queue that is empty or has a global_keyprefix; " + serverPurges},
 	{"purge confirm_token missing or stale", "if this is Dramatiq 2.2 on Redis, its agent counts each message twice"},
 	{"no engine adapter registered for None", "the agent runs several engines, or none: name the engine"},
 	{"missing brain-supplied override_args", "RQ delays a retry only when its arguments are given"},
@@ -87,7 +92,7 @@ func (c Command) resultCaveat() string {
 
 func broadcastCondition(action string) string {
 	switch action {
-	case "restart_worker":
+	case "restart_worker": // as an earlier version has stored it
 		return restartSetting
 	case "rate_limit":
 		return "one with worker_disable_rate_limits = True ignores it"

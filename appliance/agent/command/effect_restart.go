@@ -3,7 +3,6 @@ package command
 import (
 	"encoding/json"
 	"slices"
-	"strconv"
 	"time"
 
 	"signalbox/appliance/agent/task"
@@ -78,12 +77,22 @@ func (c *Commands) settleRestart(tx *store.Tx, cmd Command, last, report *task.W
 	reborn := report.PID != last.PID || report.Uptime < last.Uptime
 	waited := RestartPatience - cmd.TimeoutAt.Sub(tx.Now())
 	switch {
-	case reborn || kept < before.Len() && kept < len(report.Processes):
-		confirmed := rawjson.Member{Key: "confirmed", Value: strconv.AppendBool(nil, !reborn && !last.Churns)}
-		return c.end(tx, cmd, true, rawjson.AppendCanonicalObject(nil, doc.Root(), "", []rawjson.Member{confirmed}), nil)
+	case reborn:
+		return c.endUnconfirmed(tx, cmd, doc.Root(), "the whole worker was restarted meanwhile")
+	case kept < before.Len() && kept < len(report.Processes):
+		if last.Churns {
+			return c.endUnconfirmed(tx, cmd, doc.Root(), "the worker replaces its processes anyway")
+		}
+		return c.end(tx, cmd, true, rawjson.AppendCanonicalObject(nil, doc.Root(), "", []rawjson.Member{{Key: "confirmed", Value: []byte("true")}}), nil)
 	case waited >= restartSettling && report.Busy < kept:
 		text := "the worker still runs the same processes: " + restartSetting
 		return c.end(tx, cmd, false, cmd.Result, &text)
 	}
 	return nil
+}
+
+// endUnconfirmed ends a restart of which no report can show whether Celery has refused it.
+func (c *Commands) endUnconfirmed(tx *store.Tx, cmd Command, result rawjson.Value, why string) error {
+	text := "it is unconfirmed, and may have worked: the agent does not read Celery's answer, and " + why + "; " + restartSetting
+	return c.end(tx, cmd, false, rawjson.AppendCanonicalObject(nil, result, "", []rawjson.Member{{Key: "indeterminate", Value: []byte("true")}}), &text)
 }

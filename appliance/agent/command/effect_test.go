@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/task"
@@ -47,7 +48,7 @@ func wantEnd(t *testing.T, c command.Command, status command.Status, part string
 func TestSuccessWithoutEffectFails(t *testing.T) {
 	t.Parallel()
 	r := newCommandRig(t)
-	wantEnd(t, r.succeeds("restart_worker", `{"worker_name":"w"}`, `{"worker":"w"}`), command.Completed, "worker_pool_restarts")
+	wantEnd(t, r.succeeds("restart_worker", `{"worker_name":"w"}`, `{"worker":"w"}`), command.Failed, "it is unconfirmed")
 	tasks := []string{"mail"}
 	r.workerReports("gone", task.WorkerReport{Tasks: tasks})
 	r.setup(func(tx *store.Tx) error { _, err := task.SilenceWorkers(tx, tx.Now().Add(time.Second), 1); return err })
@@ -104,8 +105,8 @@ func TestRestartEndsByTheWorkersNextReport(t *testing.T) {
 		says   string
 	}{
 		{"restarted", time.Second, task.WorkerReport{Uptime: 70, Processes: []int64{2, 3}}, command.Completed, ""},
-		{"shrunk", time.Minute, task.WorkerReport{Uptime: 70, Processes: []int64{2, 3}}, command.Completed, "not confirmed"},
-		{"started anew", time.Minute, task.WorkerReport{PID: 7, Uptime: 70, Processes: []int64{8, 9}}, command.Completed, "not confirmed"},
+		{"shrunk", time.Minute, task.WorkerReport{Uptime: 70, Processes: []int64{2, 3}}, command.Failed, "it is unconfirmed"},
+		{"started anew", time.Minute, task.WorkerReport{PID: 7, Uptime: 70, Processes: []int64{8, 9}}, command.Failed, "it is unconfirmed"},
 		{"off", time.Minute, task.WorkerReport{Uptime: 70, Processes: []int64{1, 2}}, command.Failed, "worker_pool_restarts"},
 		{"grown", time.Minute, task.WorkerReport{Uptime: 70, Processes: []int64{1, 2, 3}}, command.Failed, "worker_pool_restarts"},
 		{"early", time.Second, task.WorkerReport{Uptime: 70, Processes: []int64{1, 2}}, command.Dispatched, ""},
@@ -125,6 +126,24 @@ func TestRestartEndsByTheWorkersNextReport(t *testing.T) {
 		r.workerReports(tc.worker, tc.report)
 		wantEnd(t, r.get(c), tc.status, tc.says)
 	}
+}
+
+func TestAShrinkKeepsTheLastProcess(t *testing.T) {
+	t.Parallel()
+	r := newCommandRig(t)
+	r.setup(func(tx *store.Tx) error {
+		return task.SetWorkerDetails(tx, r.project.No, uuid.New(), &task.WorkerDetails{Engine: "celery", Name: "w", Concurrency: new(int64(2))})
+	})
+	wantRefusal := func(payload, part string) {
+		t.Helper()
+		_, err := r.cmds.Issue(t.Context(), access.LocalPrincipal(), command.IssueRequest{ProjectNo: r.project.No, Action: "pool_shrink", Payload: []byte(payload)})
+		if !fault.Is(err, fault.Invalid) || !strings.Contains(err.Error(), part) {
+			t.Errorf("%s: %v, want a refusal with %q", payload, err, part)
+		}
+	}
+	wantRefusal(`{"worker_name":"w","delta":2}`, "has 2 processes, and must keep at least one")
+	r.succeeds("pool_shrink", `{"worker_name":"w","delta":1}`, `{"worker":"w"}`)
+	wantRefusal(`{"worker_name":"w","delta":1}`, "an earlier command may still remove 1")
 }
 
 // passAndSweep sweeps before and after the time has passed.

@@ -200,6 +200,9 @@ func (c *Commands) issue(tx *store.Tx, p access.Principal, d *draft, target Agen
 	if err := cmp.Or(d.refuseSecondRetry(tx, target.ProjectNo), d.refusal); err != nil {
 		return Issued{}, err
 	}
+	if err := d.refuseEmptyPool(tx, target.ProjectNo); err != nil {
+		return Issued{}, err
+	}
 	sealed := d.req.Sealed
 	if sealed == nil {
 		if payload, sealed, err = c.opts.Arguments.SealPayload(target.ProjectID, payload); err != nil {

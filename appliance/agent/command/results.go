@@ -115,6 +115,9 @@ func (c *Commands) ApplyResult(tx *store.Tx, p agent.Peer, frameID string, paylo
 	if len(seen.restarting) > 0 {
 		return c.awaitRestart(tx, cmd, r.result, seen.restarting)
 	}
+	if r.success && cmd.Action == "restart_worker" && isBroadcast(cmd, r.result) {
+		return c.endUnconfirmed(tx, cmd, r.result, "the worker's processes are not known")
+	}
 	if err := c.end(tx, cmd, r.success, r.stored(cmd), r.err); err != nil {
 		return err
 	}

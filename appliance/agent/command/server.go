@@ -56,6 +56,13 @@ func (c *Commands) Finish(ctx context.Context, claimed Command, o Outcome) error
 		if err != nil {
 			return err
 		}
+		if r.success && cmd.Action == "cancel_task" { // Workers also accept the cancel of a task that has ended.
+			seen, err := judgeCancel(tx, cmd, r.result)
+			if err != nil {
+				return err
+			}
+			r.success, r.err = seen.missing == "", optional.Of(seen.missing)
+		}
 		if err := c.recordResult(tx, cmd, r); err != nil || cmd.Status.Terminal() {
 			return err
 		}

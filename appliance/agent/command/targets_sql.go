@@ -22,6 +22,17 @@ func selectWorker(tx store.Reader, projectNo int64, name string) (w Worker, foun
 	return w, true, store.FromJSON(report, &w.Report)
 }
 
+// selectPoolSize returns nil for a size that is not known. leaving are the processes that open commands remove, and those that agents
+// were told to remove since the time.
+func selectPoolSize(tx store.Reader, projectNo int64, worker string, since time.Time) (size *int64, leaving int64, err error) {
+	err = tx.QueryRow(`SELECT (SELECT concurrency FROM workers WHERE project_no = ?1 AND engine = 'celery' AND name = ?2),
+		(SELECT coalesce(sum(c.payload ->> 'delta'), 0) FROM (SELECT * FROM commands WHERE project_no = ?1 ORDER BY command_no DESC LIMIT 1000) c
+		JOIN agents a USING (agent_no) WHERE c.action = 'pool_shrink' AND c.target_id = ?2
+		AND (c.completed_at IS NULL OR c.status IN ('completed', 'timeout') AND c.completed_at > ?3 AND NOT a.is_stream))`,
+		projectNo, worker, since).Scan(&size, &leaving)
+	return size, leaving, err
+}
+
 // workerMayBeStarting reports whether a process has said hello after the time and has not reported as a worker since.
 func workerMayBeStarting(tx store.Reader, projectNo int64, after time.Time) (may bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM agents a JOIN agent_workers s ON s.agent_no = a.agent_no

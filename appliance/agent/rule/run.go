@@ -365,7 +365,7 @@ func (t turn) withAgent(action string, onlyWitness bool, since time.Time, do fun
 		if err != nil {
 			return err
 		}
-		at := slices.IndexFunc(agents, func(a command.Standing) bool { return a.No == t.run.agentNo })
+		at := slices.IndexFunc(agents, func(a command.Standing) bool { return a.IsServer && t.run.Action != Retry || a.No == t.run.agentNo })
 		if at < 0 && t.run.Action == Retry { // Celery's events told of it before any agent did
 			witness, err := task.Witness(t.tx, t.run.ProjectNo, t.run.Engine, t.run.Target)
 			if err != nil {

@@ -6,11 +6,12 @@ import "signalbox/store"
 const sqlFromRepeats = ` FROM commands r INDEXED BY commands_cancels
 WHERE r.project_no = ?1 AND r.action = 'cancel_task' AND r.target_id = c.target_id AND r.command_no > c.command_no AND r.issued_by IS NULL`
 
-// A retry under a new id is another task, and leaves the cancel in force.
+// A retry under a new id is another task, and leaves the cancel in force. One that not every worker has confirmed counts too.
 const sqlCancel = `SELECT c.command_no, c.id, c.agent_no, c.issued_at, c.completed_at,
 (SELECT count(*)` + sqlFromRepeats + `), (SELECT max(r.issued_at)` + sqlFromRepeats + `)
 FROM commands c INDEXED BY commands_cancels
-WHERE c.project_no = ?1 AND c.action = 'cancel_task' AND c.target_id = ?2 || ':' || ?3 AND c.status = 'completed' AND c.issued_by IS NOT NULL
+WHERE c.project_no = ?1 AND c.action = 'cancel_task' AND c.target_id = ?2 || ':' || ?3 AND c.issued_by IS NOT NULL
+AND (c.status = 'completed' OR c.status = 'failed' AND c.result ->> 'indeterminate')
 AND NOT EXISTS (SELECT 1 FROM task_retries x WHERE x.project_no = ?1 AND x.engine = ?2 AND x.task_id = ?3 AND x.command_no > c.command_no
   AND x.state <> 'none' AND coalesce(x.new_task_id, ?3) = ?3)
 ORDER BY c.command_no DESC LIMIT 1`

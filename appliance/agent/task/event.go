@@ -47,6 +47,7 @@ const (
 	kindRetried   = "task.retried"
 	kindRevoked   = "task.revoked"
 	kindRejected  = "task.rejected"
+	kindCancelled = "task.cancelled"
 
 	// kindVanished is the end of a task whose outcome its agent could not find out. It is stored as kindUnknown.
 	kindVanished = "task.vanished"
@@ -59,7 +60,7 @@ const (
 var knownKinds = func() map[string]string {
 	m := map[string]string{}
 	for _, k := range []string{kindSent, kindReceived, kindStarted, kindSucceeded, kindFailed, kindRetried, kindRevoked,
-		kindRejected, "worker.online", kindWorkerOffline, "worker.heartbeat", "queue.depth_report", "schedule.run_started",
+		kindRejected, kindCancelled, "worker.online", kindWorkerOffline, "worker.heartbeat", "queue.depth_report", "schedule.run_started",
 		"schedule.run_completed", "schedule.created", "schedule.updated", "schedule.deleted", "schedule.snapshot",
 		kindUnknown} {
 		m[k] = k

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/rawjson"
@@ -54,32 +55,28 @@ type Explanation struct {
 // explanation has what is known of a task, and collects the sentences.
 type explanation struct {
 	Explanation
-	now        time.Time
-	queue      string // "" is not known
-	news       news
-	workers    []Worker
-	worker     Worker // that started the task
-	broker     brokerView
-	moving     queueSet
-	passedOver bool // the workers that might consume its queue do not
-	untouched  bool // see SeemsUnconsumed
-	expired    *bool
-	missing    LostTask
-	holder     holder
-	isDropped  bool
-	isOverdue  bool
-	repeats    Repeats
-	log        *history
-	retries    RetryStatus
-	work       Work
-	cancel     Cancel
-	project    string   // its slug
-	hasAgent   bool     // that can take a cancel
-	changed    []string // see changedArguments
-	gap        *Gap     // in Celery's events, since the task's last one
+	now       time.Time
+	queue     string // "" is not known
+	news      news
+	workers   []Worker
+	worker    Worker // that started the task
+	broker    brokerView
+	moving    queueSet
+	expired   *bool
+	missing   LostTask
+	holder    holder
+	isOverdue bool
+	repeats   Repeats
+	log       *history
+	retries   RetryStatus
+	work      Work
+	cancel    Cancel
+	project   string   // its slug
+	hasAgent  bool     // that can take a cancel
+	changed   []string // see changedArguments
+	gap       *Gap     // in Celery's events, since the task's last one
 
 	isUnstarted bool
-	hasVanished bool
 	isCutOff    bool
 	purgedAt    time.Time // of the purge that explains why it has left its queue
 }
@@ -130,19 +127,13 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 		if e.gap, err = gapOfTask(tx, projectNo, &e.Task); err != nil {
 			return err
 		}
-		if e.holder, err = holderOf(tx, projectNo, &e.Task); err != nil {
+		if e.holder, err = holderOf(tx, projectNo, &e.Task, head.History); err != nil {
 			return err
 		}
-		if e.isDropped, e.isOverdue, err = selectHeldMark(tx, e.Task.No); err != nil {
-			return err
-		}
-		if e.isUnstarted, e.hasVanished, err = selectUnstarted(tx, e.Task.No); err != nil {
+		if e.isOverdue, e.isUnstarted, e.isCutOff, err = selectMarks(tx, e.Task.No); err != nil {
 			return err
 		}
 		if e.purgedAt, err = selectPurgeOf(tx, projectNo, &e.Task); err != nil {
-			return err
-		}
-		if e.isCutOff, err = isCutOff(tx, e.Task.No); err != nil {
 			return err
 		}
 		if e.workers, err = recentWorkers(tx, projectNo); err != nil {
@@ -152,9 +143,6 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 			return err
 		}
 		if e.broker, err = selectBrokerView(tx, projectNo, e.Task.Engine, e.queue); err != nil {
-			return err
-		}
-		if e.passedOver, e.untouched, err = weighConsumers(tx, projectNo, e.workers, e.Task.Engine, e.queue); err != nil {
 			return err
 		}
 		e.moving, err = queuesWithNamelessWorkers(tx, projectNo)
@@ -261,8 +249,11 @@ func (e *explanation) started() {
 		if e.now.Sub(e.missing.StartedAt) >= StallAfter {
 			e.Advice = endShutdownAdvice
 		}
-	case e.missing.reason == workerExited:
-		e.conclude(WaitsForResult, "Its worker %s has exited during its shutdown, and has not reported a result.", w.Name)
+	case e.missing.reason == aborted:
+		e.conclude(WaitsForWorker, "Its worker %s has aborted it. With acks_late, the broker delivers it again.", w.Name)
+	case w.OfflineReason == agent.EndUnresponsive:
+		e.conclude(WaitsForResult, "Its worker %s has not responded since%s.", w.Name, strings.TrimPrefix(atTime(w.LastHeartbeat), " at"))
+		e.say("The task may still be running, because %s.", w.WhyOffline())
 		e.Advice = lookFirst
 	case w.State == "offline":
 		e.conclude(WaitsForWorker, "Its worker %s went offline%s without reporting a result.", w.Name, atTime(w.LastHeartbeat))
@@ -290,7 +281,7 @@ func (e *explanation) unstarted() {
 	if e.queue != "" {
 		queue = "queue " + e.queue
 	}
-	unserved := c.none() && !e.moving.has(e.Task.Engine, e.queue) || e.passedOver
+	unserved := c.none() && !e.moving.has(e.Task.Engine, e.queue)
 	if n := e.broker.consumers; n != nil { // the broker also sees workers without an agent
 		unserved = *n == 0
 	}
@@ -311,14 +302,12 @@ func (e *explanation) unstarted() {
 		e.Advice = "Check the broker: `signalbox brokers show`."
 	case e.isOverdue && e.cancel.CommandNo == 0:
 		e.overdue()
-	case e.isDropped && !unserved && e.cancel.CommandNo == 0:
-		e.dropped()
 	case !e.news.goneAt.IsZero():
 		e.agentGone()
-	case e.holder.shutdown != nil && (e.broker.reserved == nil || *e.broker.reserved > 0):
-		e.heldInShutdown(e.holder.shutdown)
+	case e.holder.isStopping:
+		e.heldInShutdown()
 	case e.holder.isGone && !unserved:
-		e.conclude(WaitsForWorker, "The worker that had taken it%s has gone away.", e.holder.name)
+		e.conclude(WaitsForWorker, "The worker that had taken it%s has gone away.", e.holder.inCommas())
 		e.say("If that was killed, Redis delivers the task again only after Celery's `visibility_timeout`, which is an hour by default.")
 	case unserved:
 		e.conclude(WaitsForConsumer, "There is no worker for %s.", queue)
@@ -331,13 +320,12 @@ func (e *explanation) unstarted() {
 	case len(c.taking) > 0 && len(c.maybe) == 0 && !slices.ContainsFunc(c.taking, func(w Worker) bool { return !w.full() }):
 		e.conclude(WaitsForBacklog, "Every worker of %s was busy when it last reported.", queue)
 		e.Advice = "Wait, or add a worker for " + queue + "."
-	case e.untouched && e.Task.State == Pending:
-		e.conclude(WaitsForConsumer, "Probably no worker consumes %s: its tasks wait, and no worker has taken any.", queue)
-		e.say("Its workers may also be busy with other queues. Without an agent, a worker does not report which ones it consumes.")
-		e.Advice = "Check the queue's name, and that a worker has it in `-Q`: `celery -A APP inspect active_queues`."
 	case e.broker.depth > 1:
 		e.conclude(WaitsForBacklog, "There may be a backlog: %s held %d tasks when it was last counted.", queue, e.broker.depth)
 		e.Advice = "Wait, or add a worker for " + queue + "."
+		if len(c.taking) == 0 && e.Task.Engine == streamEngine {
+			e.say("No worker is known to consume it. Workers report their queues with `signalbox brokers set --control`, or an agent.")
+		}
 	case e.retries.BeforeRestore:
 		e.conclude(WaitsForUnknown, "It may have run already: it was unfinished in the restored backup, and no event has arrived since.")
 		e.Advice = "Check your application's records before you retry it."
@@ -360,7 +348,7 @@ func (e *explanation) unstarted() {
 // mayLackEvents reports whether the task's worker may run it without task events.
 func (e *explanation) mayLackEvents(c consumers) bool {
 	if e.Task.State != Pending {
-		return !e.holder.sendsEvents
+		return !e.log.streamHeardLastReceipt()
 	}
 	workers := slices.Concat(c.taking, c.maybe)
 	return len(workers) == 0 || slices.ContainsFunc(workers, func(w Worker) bool { return w.mayHideEnds() })

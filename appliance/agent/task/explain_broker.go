@@ -7,6 +7,9 @@ import (
 	"signalbox/appliance/kit/human"
 )
 
+// countMargin is how far apart an event and a count may be, and still have happened in either order.
+const countMargin = 2 * time.Second
+
 // brokerView is what is known of a task's queue in its broker.
 type brokerView struct {
 	depth                          int64 // 0 if unknown

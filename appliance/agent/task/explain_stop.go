@@ -20,7 +20,7 @@ func cancelCommand(task, project string) string {
 	return "`signalbox tasks cancel " + task + " --project " + project + "`"
 }
 
-// howToStop names the command that stops a running Celery task. Signalbox can send one only through an agent.
+// howToStop names the command that stops a running Celery task. Signalbox needs control or an agent to send one.
 func (e *explanation) howToStop() string {
 	id := e.pastableID()
 	if e.hasAgent {
@@ -53,11 +53,8 @@ const endShutdownAdvice = "If it hangs, send QUIT to the worker: that aborts its
 	"After KILL, Redis delivers those again only after its visibility timeout."
 
 // heldInShutdown explains a task that a worker had prefetched when its shutdown began.
-func (e *explanation) heldInShutdown(s *Shutdown) {
-	e.conclude(WaitsForWorker, "Worker %s has prefetched it, and is shutting down.", s.Worker)
-	e.say("It returns the task to the broker when its running tasks have ended. The shutdown began%s.", atTime(&s.Since))
+func (e *explanation) heldInShutdown() {
+	e.conclude(WaitsForWorker, "Worker %s has prefetched it, and is shutting down.", e.holder.name)
+	e.say("It returns the task to the broker when its running tasks have ended.")
 	e.say("If it was killed since, Redis delivers the task again only after Celery's `visibility_timeout`, which is an hour by default.")
-	if s.isLate {
-		e.Advice = "Check whether its task " + s.running[0].TaskID + " hangs."
-	}
 }

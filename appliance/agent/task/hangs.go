@@ -17,9 +17,8 @@ const rareTaskPatience = time.Hour
 // HangingTask is one that has been running far longer than its name does.
 type HangingTask struct {
 	RunningTask
-	LongestRun time.Duration // 0: none is known, which only a stuck shutdown makes up for
-	Queues     []Queue       // that it may hold up
-	Shutdown   *Shutdown     // that waits for it; nil: its worker is online
+	LongestRun time.Duration
+	Queues     []Queue // that it may hold up
 }
 
 // HangingTasks returns them, the oldest first. While no task has been running for long, it reads no more than that.
@@ -29,11 +28,7 @@ func HangingTasks(tx store.Reader, projectNo int64, b *Backlog) (hanging []Hangi
 	}
 	now := tx.Now()
 	running, err := runningTasks(tx, projectNo)
-	if err != nil || len(running) == 0 || now.Sub(running[0].StartedAt) < StallAfter {
-		return nil, err
-	}
-	stopping, err := weighShutdowns(tx, projectNo)
-	if err != nil || len(stopping) == 0 && now.Sub(running[0].StartedAt) < firstRunTime {
+	if err != nil || len(running) == 0 || now.Sub(running[0].StartedAt) < firstRunTime {
 		return nil, err
 	}
 	w, err := newQueueWatch(tx, projectNo)
@@ -49,7 +44,7 @@ func HangingTasks(tx store.Reader, projectNo int64, b *Backlog) (hanging []Hangi
 	}
 	for _, t := range runs.tasks {
 		usual := runs.usual[t.Name]
-		h := HangingTask{RunningTask: t, LongestRun: usual.Longest, Shutdown: stopping.running(t.ID)}
+		h := HangingTask{RunningTask: t, LongestRun: usual.Longest}
 		hangs, err := w.seemsToHang(&h, usual)
 		if err != nil {
 			return nil, err
@@ -63,20 +58,10 @@ func HangingTasks(tx store.Reader, projectNo int64, b *Backlog) (hanging []Hangi
 }
 
 func (w *queueWatch) seemsToHang(t *HangingTask, usual trend.UsualRun) (bool, error) {
-	s, ranUntil := t.Shutdown, w.tx.Now()
-	if s != nil && s.isStuck(w.tx.Now()) {
-		return t.Name == s.running[0].Name, nil // One name makes one case. The others may have ended unreported.
-	}
-	if s != nil && !s.isLate { // It may have ended since, while the shutdown waits for another task.
-		ranUntil = s.Since
-	}
-	age := ranUntil.Sub(t.StartedAt)
+	age := w.tx.Now().Sub(t.StartedAt)
 	isJudged := usual.IsReliable || usual.IsRough && age >= rareTaskPatience
-	switch {
-	case age < firstRunTime, !isJudged, age < hangFactor*usual.Longest:
+	if age < firstRunTime || !isJudged || age < hangFactor*usual.Longest {
 		return false, nil
-	case s != nil:
-		return w.hasNoGapSince(t.StartedAt)
 	}
 	return w.isStillRunning(&t.RunningTask)
 }
@@ -94,10 +79,11 @@ func (w *queueWatch) isStillRunning(t *RunningTask) (bool, error) {
 	if worker.ActiveTasks == 0 {
 		return w.isBlockedSince(worker, t.StartedAt)
 	}
-	if !worker.ByStream {
+	if !worker.ByStream || worker.listsQueues { // It is asked which tasks it runs.
 		return true, nil
 	}
-	return w.hasNoGapSince(t.StartedAt)
+	gap, err := gapAfter(w.tx, w.projectNo, t.StartedAt)
+	return gap == nil, err
 }
 
 // isBlockedSince reports whether a Celery worker's count of tasks is out of date because it has a solo pool. That does not respond to
@@ -110,11 +96,6 @@ func (w *queueWatch) isBlockedSince(worker *Worker, at time.Time) (isBlocked boo
 		return false, err
 	}
 	return worker.Report.Pool == "solo" && !worker.reportedAfter().After(at), nil
-}
-
-func (w *queueWatch) hasNoGapSince(at time.Time) (bool, error) {
-	gap, err := gapAfter(w.tx, w.projectNo, at)
-	return gap == nil, err
 }
 
 // IsRunning reports whether a task is started, and nothing shows it to have left its worker.

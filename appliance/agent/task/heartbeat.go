@@ -168,13 +168,7 @@ func readWorkerDetails(out []WorkerDetails, engine string, doc rawjson.Value) []
 		}
 		w := WorkerDetails{Engine: engine, Name: name, Queues: readQueueNames(v.Get("active_queues"))}
 		stats := v.Get("stats")
-		pool := stats.Get("pool")
-		w.PID = optionalInt(stats.Get("pid"))
-		w.Concurrency = optionalInt(pool.Get("max-concurrency"))
-		if processes := pool.Get("processes"); w.Concurrency == nil && processes.Kind() == rawjson.Array {
-			count := int64(processes.Len())
-			w.Concurrency = &count
-		}
+		w.PID, w.Concurrency = optionalInt(stats.Get("pid")), poolSize(stats.Get("pool"))
 		switch active := v.Get("active"); active.Kind() {
 		case rawjson.Array:
 			count := int64(active.Len())
@@ -189,6 +183,14 @@ func readWorkerDetails(out []WorkerDetails, engine string, doc rawjson.Value) []
 		out = append(out, w)
 	}
 	return out
+}
+
+// poolSize goes by the processes where it can, because a prefork pool keeps its first size in max-concurrency after it was resized.
+func poolSize(pool rawjson.Value) *int64 {
+	if processes := pool.Get("processes"); processes.Kind() == rawjson.Array {
+		return new(int64(processes.Len()))
+	}
+	return optionalInt(pool.Get("max-concurrency"))
 }
 
 // readQueueNames reads a list of queue names, or of objects with a name.

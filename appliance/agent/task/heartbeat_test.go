@@ -75,7 +75,7 @@ func TestHeartbeatWorkerDetails(t *testing.T) {
 		t.Fatalf("%d workers", len(h.Workers))
 	}
 	a, b := h.Workers[0], h.Workers[1]
-	if a.Engine != "celery" || a.Name != "celery@a" || *a.PID != 42 || *a.Concurrency != 8 || *a.Active != 2 ||
+	if a.Engine != "celery" || a.Name != "celery@a" || *a.PID != 42 || *a.Concurrency != 2 || *a.Active != 2 ||
 		fmt.Sprint(a.Queues) != "[q1 q2]" || a.Metadata != `{"accept_content":["json"],"task_time_limit":null,"timezone":"UTC"}` {
 		t.Errorf("a: %+v", a)
 	}

@@ -89,21 +89,6 @@ func (h *history) streamHeardLastReceipt() bool {
 	return last != nil && last.kind == stepReceived && last.reportOf(streamReporter) != nil
 }
 
-// streamHeardRetry reports whether the last attempt has ended in a retry that the stream has heard.
-func (h *history) streamHeardRetry() bool {
-	last := h.last(func(s *step) bool { return s.kind != stepReceived })
-	return last != nil && last.kind == stepRetried && last.reportOf(streamReporter) != nil
-}
-
-// holderOfNextAttempt is "" if no worker has received it yet. Celery may announce that receipt before the retry, so order cannot tell.
-func (h *history) holderOfNextAttempt() string {
-	receipt := h.last(func(s *step) bool { return s.kind == stepReceived })
-	if counts := h.counts(); receipt == nil || counts.receipts <= counts.starts {
-		return ""
-	}
-	return receipt.worker
-}
-
 // restsOnStream reports whether the task's worker has no agent that would tell of it after a gap in the stream.
 func (h *history) restsOnStream() bool {
 	return h.taker() == nil && h.last(func(s *step) bool { return s.reportOf(streamReporter) != nil }) != nil

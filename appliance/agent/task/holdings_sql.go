@@ -29,8 +29,8 @@ FROM workers w LEFT JOIN agent_workers s ON s.agent_worker_no = w.slot_no WHERE 
 // countLastRunning leaves out the tasks of earlier processes, and others that were missing before the worker went offline.
 func countLastRunning(tx store.Reader, projectNo int64, w *Worker) (n int64, err error) {
 	err = tx.QueryRow(`SELECT count(*) FROM tasks t INDEXED BY tasks_started WHERE t.state = 'started' AND t.worker_name = ?1 AND t.project_no = ?2
-AND (`+SQLMissing+` AND (t.lost_reason IN (?3, ?4) OR coalesce(t.missing_at, t.lost_at) < ?5)) IS NOT TRUE`,
-		w.Name, projectNo, WorkerRestarted, processReplaced, optional.Value(w.OfflineSince)).Scan(&n)
+AND (`+SQLMissing+` AND (t.lost_reason = ?3 OR coalesce(t.missing_at, t.lost_at) < ?4)) IS NOT TRUE`,
+		w.Name, projectNo, WorkerRestarted, optional.Value(w.OfflineSince)).Scan(&n)
 	return n, err
 }
 

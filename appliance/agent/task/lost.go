@@ -53,12 +53,11 @@ func IsMissing(state string) bool { return state == Lost || state == Orphaned ||
 const (
 	WorkerRestarted = "worker_restarted" // the worker's present process is younger than the task's start
 	workerShutDown  = "worker_shutdown"  // its process closed its connection in order
-	workerGone      = "worker_gone"      // its worker is offline for any other reason
+	workerGone      = "worker_gone"      // its process is offline for any other reason
 	notActive       = "not_active"       // it left a living worker
 	missedOnce      = "missed_once"      // not missing yet: one list of a living worker's active tasks lacked it
 	workerStopping  = "worker_stopping"  // Celery's events say that its worker shuts down, which they do while tasks still run
-	workerExited    = "worker_exited"    // after that, the broker has shown the process exit
-	processReplaced = "process_replaced" // Celery's events come from a new process under its worker's name
+	aborted         = "aborted"          // Celery has cancelled it by itself
 	inGap           = "in_gap"           // it may have ended in a gap of those events, or has left its queue without one
 	cutOffInGap     = "cut_off_in_gap"   // its process has gone without a known shutdown, and it may have ended in a gap before that
 )
@@ -103,12 +102,7 @@ type lossMark struct {
 
 // isOver reports whether further snapshots that lack the task add nothing.
 func (m lossMark) isOver() bool {
-	return m.reason == WorkerRestarted || m.reason == workerShutDown || m.reason == notActive
-}
-
-// followsShutdown reports whether the task's worker had begun to shut down in order.
-func (m lossMark) followsShutdown() bool {
-	return m.reason == workerShutDown || m.reason == workerStopping || m.reason == workerExited
+	return m.reason == WorkerRestarted || m.reason == workerShutDown || m.reason == notActive || m.reason == aborted
 }
 
 // missing starts over with a new reason, because the task may have finished since the backend was last asked.
@@ -155,9 +149,12 @@ func (t *watchedTask) endedWithoutResult() bool {
 // lost explains a task that is lost or orphaned.
 func (e *explanation) lost() {
 	t := &e.missing
-	if t.IsLost() {
+	switch {
+	case t.IsLost():
 		e.conclude(Lost, "It is lost: its worker %s was restarted before it reported a result.", t.Worker)
-	} else {
+	case t.reason == aborted:
+		e.conclude(WaitsForWorker, "It is lost: its worker %s aborted it.", t.Worker)
+	default:
 		e.conclude(WaitsForWorker, "It is lost: its worker %s went away without reporting a result.", t.Worker)
 	}
 	e.say("%s", t.Assessment())
@@ -174,13 +171,10 @@ func (e *explanation) neverStarted() {
 	}
 	e.Advice = "Check your application's log or result backend. If it did not run, send it again."
 	switch {
-	case e.hasVanished:
-		e.say("It has left its queue while Signalbox was listening to Celery's events, and no worker is known to run tasks unreported.")
-		e.say("A worker can drop a task that it takes as it stops. Or the queue was purged outside Signalbox, or the broker lost it.")
 	case e.gap != nil:
 		e.say("It has left its queue. Signalbox cannot know whether it ran while no events were read, or whether the broker lost it.")
 	case e.Task.Engine == engine.Celery:
-		e.say("It has left its queue. It ran on a worker without `-E`, the queue was purged, or the broker lost it.")
+		e.say("It has left its queue. It ran on a worker without `-E`, a worker dropped it as it stopped, the queue was purged, or the broker lost it.")
 	default:
 		e.say("The agent reported that it is gone, but not how it ended.")
 	}

@@ -58,22 +58,20 @@ func (e *Evidence) IsLost() bool { return e.reason == WorkerRestarted }
 func (e *Evidence) Objection(acceptUnknown bool) string {
 	dropped := e.process.end == agent.EndConnectionLost
 	switch {
+	case e.reason == aborted:
+		return "Celery aborted it, in a cold shutdown or after losing its broker, which delivers it again only with acks_late"
 	case e.process.connected:
 		return "the process that started it is still running"
 	case e.reason == notActive:
 		return "it left a running worker, so it has ended"
 	case e.reason == workerStopping:
 		return "its worker began to shut down, and was either killed or is still running it"
-	case e.reason == workerExited:
-		return "its worker exited during its shutdown without reporting a result, as when it is killed"
-	case e.reason == processReplaced:
-		return "a new process has its worker's name, and nothing proves that the old one has ended"
 	case e.reason == workerShutDown, e.process.end == agent.EndShutdown:
 		return "its worker was shut down in order, so it has probably finished"
 	case e.acksLate:
 		return "it was not acknowledged, as with acks_late or a solo pool, so the broker delivers it again, unless the broker has lost its data"
 	case !e.IsLost() && !dropped:
-		return "it may still be running on the offline worker"
+		return "nothing proves that the process which started it has ended, so it may still be running"
 	case acceptUnknown:
 		return ""
 	case !e.IsLost() || !dropped:

@@ -24,7 +24,7 @@ const (
 
 var (
 	sqlMissingAs = map[string]string{Lost: SQLLost, Orphaned: sqlOrphaned, AllLost: `(` + sqlJudged + `)`}
-	sqlLossOf    = map[string]string{Lost: SQLLost, Orphaned: sqlOrphaned, Unknown: sqlUnstarted, Received: sqlDropped}
+	sqlLossOf    = map[string]string{Lost: SQLLost, Orphaned: sqlOrphaned, Unknown: sqlUnstarted, Received: sqlOverdue}
 )
 
 const (
@@ -49,7 +49,8 @@ AND t.worker_name IN (SELECT value FROM json_each(?)) AND t.project_no = ? AND t
 
 	// A worker that is known only from its events has no pid, and is silent during every long task.
 	sqlDeparted = `w.offline_since > ?1
-AND (w.state = 'offline' OR w.slot_no IS NULL AND w.pid IS NOT NULL AND w.offline_reason IS NOT 'not_listening')`
+AND (w.state = 'offline' OR w.slot_no IS NULL AND w.pid IS NOT NULL 
+AND coalesce(w.offline_reason, '') NOT IN ('not_listening', 'busy', 'unresponsive'))`
 	sqlToFollow = sqlWatched + `INDEXED BY tasks_missing WHERE t.missing_at IS NOT NULL UNION ALL ` +
 		sqlWatched + `INDEXED BY tasks_started WHERE t.state = 'started' AND t.started_at IS NOT NULL
 AND t.worker_name IN (SELECT w.name FROM workers w WHERE ` + sqlDeparted + `) AND t.missing_at IS NULL AND NOT ` + SQLMissing + `
@@ -166,11 +167,6 @@ func SelectMissing(tx store.Reader, projectNo int64, engine, taskID string) (Los
 	return lost[0], nil
 }
 
-func isCutOff(tx store.Reader, taskNo int64) (is bool, err error) {
-	err = tx.QueryRow(`SELECT count(*) FROM tasks t WHERE t.task_no = ? AND `+sqlCutOff, taskNo).Scan(&is)
-	return is, err
-}
-
 // LostSince lists the tasks that were lost or orphaned since the time and still are, the latest first.
 func LostSince(tx store.Reader, projectNo int64, since time.Time, limit int) ([]LostTask, error) {
 	tasks, err := store.All(tx, scanWatched, sqlWatched+sqlJudgedSince+sqlJudged+` ORDER BY t.lost_at DESC LIMIT ?`, projectNo, since, limit)
@@ -189,7 +185,7 @@ type LostSummary struct {
 }
 
 // UnretriedLost sums up the tasks that became Lost, Orphaned or Unknown since the time, still are, and have not been retried.
-// Unknown ones count only if they have left their queue for no known reason. With Received, it sums up the dropped tasks.
+// Unknown ones count only if they have left their queue for no known reason. With Received, it sums up the overdue tasks.
 func UnretriedLost(tx store.Reader, projectNo int64, state string, since time.Time) (LostSummary, error) {
 	return sumUnretried(tx, projectNo, sqlLossOf[state], since)
 }
@@ -197,6 +193,17 @@ func UnretriedLost(tx store.Reader, projectNo int64, state string, since time.Ti
 // UnretriedCutOff is UnretriedLost for the tasks whose worker has gone, and which may have finished in a gap before that.
 func UnretriedCutOff(tx store.Reader, projectNo int64, since time.Time) (LostSummary, error) {
 	return sumUnretried(tx, projectNo, sqlCutOff, since)
+}
+
+// AwaitingVerdict sums up the started tasks whose worker is offline, until they are lost or have ended. Its times are their starts.
+func AwaitingVerdict(tx store.Reader, projectNo int64) (s LostSummary, err error) {
+	err = tx.QueryRow(`SELECT count(*), count(DISTINCT t.name), count(DISTINCT t.worker_name), coalesce(min(t.name), ''),
+coalesce(min(t.worker_name), ''), min(t.started_at), max(t.started_at) FROM tasks t INDEXED BY tasks_started
+WHERE t.state = 'started' AND t.started_at IS NOT NULL AND t.worker_name IN (SELECT name FROM workers INDEXED BY workers_recent
+WHERE project_no = ?1 AND offline_since > ?2 AND state = 'offline') AND t.project_no = ?1 AND NOT (`+sqlJudged+`)
+AND NOT (`+SQLMissing+` AND t.lost_reason IS 'not_active') AND NOT `+sqlTakenUp, projectNo, tx.Now().Add(-followMissingFor)).
+		Scan(&s.Tasks, &s.Names, &s.Workers, &s.Name, &s.Worker, &s.First, &s.Last)
+	return s, err
 }
 
 func sumUnretried(tx store.Reader, projectNo int64, condition string, since time.Time) (s LostSummary, err error) {

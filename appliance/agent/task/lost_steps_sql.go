@@ -32,7 +32,7 @@ func RetriedLostSteps(tx store.Reader, projectNo int64, worker string, since tim
 		err = row.Scan(&id, &s.Since)
 		return id, err
 	}, `SELECT t.task_id, t.lost_at FROM tasks t `+sqlJudgedSince+`t.engine = 'celery' AND ? IN ('', t.worker_name)
-AND (`+sqlJudged+` OR `+sqlUnstarted+` OR `+sqlDropped+`) AND `+sqlTakenUp+` AND NOT `+sqlCancelled+` AND NOT `+sqlSettled+` AND NOT `+sqlSentAgain+`
+AND (`+sqlJudged+` OR `+sqlUnstarted+` OR `+sqlOverdue+`) AND `+sqlTakenUp+` AND NOT `+sqlCancelled+` AND NOT `+sqlSettled+` AND NOT `+sqlSentAgain+`
 ORDER BY t.lost_at DESC LIMIT ?`, projectNo, since, worker, maxLostSteps)
 	if err != nil || len(ids) == 0 {
 		return s, err

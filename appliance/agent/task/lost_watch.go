@@ -2,7 +2,6 @@ package task
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/google/uuid"
@@ -15,7 +14,7 @@ import (
 const (
 	// missingGrace is how long a worker has to come back, or an agent to become available, before a task is judged without them.
 	missingGrace = time.Minute
-	// stoppingGrace is how long a worker without an agent has to finish its tasks. It is a guess, for when the broker does not show its end.
+	// stoppingGrace is how long a worker without an agent has to finish its tasks. It answers no question meanwhile, and its exit is silent.
 	stoppingGrace = 30 * time.Minute
 	// followMissingFor bounds the questions about one task, and how old an outage may be when it is noticed.
 	followMissingFor = 24 * time.Hour
@@ -48,13 +47,11 @@ type LossWatch struct {
 	backlog *Backlog
 	onLost  LostHook
 	start   time.Duration
-	dropped droppedWatch
 }
 
 // NewLossWatch makes a LossWatch, at the server's start.
 func NewLossWatch(st store.Lane, c clock.Clock, p Prober, b *Backlog, onLost LostHook) *LossWatch {
-	return &LossWatch{st: st, clock: c, prober: p, backlog: b, onLost: onLost, start: c.Elapsed(),
-		dropped: droppedWatch{checkedAt: c.Elapsed()}}
+	return &LossWatch{st: st, clock: c, prober: p, backlog: b, onLost: onLost, start: c.Elapsed()}
 }
 
 // lossChange is the next step for one task, which has its new mark.
@@ -68,10 +65,6 @@ func (t *watchedTask) probe() Probe { return Probe{t.projectNo, t.Engine, t.Task
 
 // Check takes all steps that are due. It writes nothing when there are none.
 func (w *LossWatch) Check(ctx context.Context) error {
-	return errors.Join(w.checkMissing(ctx), w.checkDropped(ctx))
-}
-
-func (w *LossWatch) checkMissing(ctx context.Context) error {
 	for !w.backlog.Pending() {
 		var changes []lossChange
 		err := w.st.View(ctx, func(tx store.Reader) (err error) {
@@ -149,7 +142,7 @@ func (t *watchedTask) review(p process, now time.Time) lossMark {
 	case !t.followed && !p.connected:
 		return m.departed(workerGone, p, now)
 	case m.missingAt.IsZero():
-	case t.state == Started && m.reason != notActive && (p.connected || m.reason == workerGone && t.workerIsBack):
+	case t.state == Started && m.reason != notActive && m.reason != aborted && (p.connected || m.reason == workerGone && t.workerIsBack):
 		return lossMark{ack: m.ack}
 	case m.missingAt.After(now) || m.probedAt.After(now): // the clock was set back
 		m.missingAt, m.probedAt = now, time.Time{}
@@ -160,22 +153,12 @@ func (t *watchedTask) review(p process, now time.Time) lossMark {
 	return m
 }
 
-// lostItsWorkerBefore reports whether the task was cut off by then, so that a later gap cannot have hidden an ordinary end.
-func (m lossMark) lostItsWorkerBefore(t time.Time) bool {
-	return (m.lostItsProcess() || m.reason == workerExited) && m.missingAt.Before(t)
-}
-
-// lostItsProcess reports whether the process that ran the task has gone without a known shutdown.
-func (m lossMark) lostItsProcess() bool {
-	return m.reason == workerGone || m.reason == processReplaced || m.reason == WorkerRestarted
-}
-
-// reasonAfterGap tells a task that may have died with its process from one that has most likely ended in the gap.
+// reasonAfterGap tells a task that has most likely ended in the gap from one that may have died with its process.
 func (m lossMark) reasonAfterGap() string {
-	if m.lostItsProcess() {
-		return cutOffInGap
+	if m.reason == notActive {
+		return inGap
 	}
-	return inGap
+	return cutOffInGap
 }
 
 func (m lossMark) probeDue(now time.Time) bool {
@@ -211,31 +194,13 @@ func (w *LossWatch) agentFor(tx store.Reader, t *watchedTask) (uuid.UUID, error)
 	return w.prober.ProbeAgent(tx, t.probe(), preferred)
 }
 
-// gapFinder serves one transaction.
-type gapFinder struct {
-	tx    store.Reader
-	stuck map[int64]map[string]bool // stuckShutdownTasks, by project
-}
-
-// hidingEndOf returns a gap in which the task may have had an ordinary end; nil if there is none.
-func (f *gapFinder) hidingEndOf(t *watchedTask) (*Gap, error) {
-	gap, err := gapOf(f.tx, t.projectNo, t.steps())
-	if err != nil || gap == nil || t.mark.lostItsWorkerBefore(gap.Since) {
+// gapHidingEnd returns a gap in which the task may have had an ordinary end; nil if there is none.
+func (t *watchedTask) gapHidingEnd(tx store.Reader) (*Gap, error) {
+	gap, err := gapOf(tx, t.projectNo, t.steps())
+	if gap == nil || t.mark.reason == aborted || t.mark.reason == workerGone && t.mark.missingAt.Before(gap.Since) {
 		return nil, err
 	}
-	if t.mark.reason != workerStopping {
-		return gap, nil
-	}
-	if f.stuck[t.projectNo] == nil {
-		if f.stuck[t.projectNo], err = stuckShutdownTasks(f.tx, t.projectNo); err != nil {
-			return nil, err
-		}
-	}
-	// A shutdown that had ended in the gap would have returned what it had prefetched.
-	if f.stuck[t.projectNo][t.TaskID] {
-		return nil, nil
-	}
-	return gap, nil
+	return gap, err
 }
 
 func (w *LossWatch) apply(tx *store.Tx) error {
@@ -244,11 +209,10 @@ func (w *LossWatch) apply(tx *store.Tx) error {
 		return err
 	}
 	lost := map[int64][]watchedTask{}
-	gaps := gapFinder{tx: tx, stuck: map[int64]map[string]bool{}}
 	for _, c := range changes {
 		var gap *Gap
 		if c.judged {
-			if gap, err = gaps.hidingEndOf(&c.watchedTask); err != nil {
+			if gap, err = c.gapHidingEnd(tx); err != nil {
 				return err
 			}
 		}

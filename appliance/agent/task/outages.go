@@ -15,11 +15,11 @@ import (
 // outageShown is how long a worker that went down, or a queue that nobody reports any more, is still worth showing.
 const outageShown = 24 * time.Hour
 
-// Down reports whether the worker has gone without a known shutdown, and no other has taken its place.
+// Down reports whether the worker has gone without a known shutdown or does not respond, and no other has taken its place.
 func (w *Worker) Down() bool {
 	hasDied := w.State == "offline" &&
 		slices.Contains([]agent.EndReason{agent.EndConnectionLost, agent.EndNoHeartbeat, agent.EndNotReconnected}, w.OfflineReason)
-	return !w.Replaced && (hasDied || w.LeftInGap())
+	return !w.Replaced && (hasDied || w.LeftInGap() || w.OfflineReason == agent.EndUnresponsive)
 }
 
 // LeftInGap reports whether a gap in Celery's events hides how the worker ended.

@@ -9,7 +9,7 @@ import (
 )
 
 // sqlWithoutShutdown holds when the worker w has gone, and no shutdown is known.
-const sqlWithoutShutdown = `(w.offline_reason IS 'left_in_gap'
+const sqlWithoutShutdown = `(w.offline_reason IS 'left_in_gap' OR w.offline_reason IS 'unresponsive'
 OR w.state = 'offline' AND coalesce(w.offline_reason, '') IN ('connection_lost', 'missed_heartbeats', 'not_reconnected'))`
 
 // DownWorkers lists the workers that went down within the last day, the latest first.

@@ -115,7 +115,7 @@ type Worker struct {
 	NameSharedSince time.Time // zero unless several live processes have its name
 	Crashes         int       // processes in a row that died soon after their start
 	CrashedAt       time.Time
-	idleAt          time.Time // of its latest heartbeat among Celery's events that had no running task
+	listsQueues     bool // it has answered with its Queues, so that an empty list means none
 
 	Report *WorkerReport // read by GetWorker alone; nil: the worker sent none
 }

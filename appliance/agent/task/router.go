@@ -163,9 +163,9 @@ type Router struct {
 	taskID    timeOrderedIDs
 
 	workerStarts sync.Map // project number to time.Time; see LastWorkerStart
-	listings     sync.Map // project number to *Listing, or to nil while one is wanted
-	consumption  sync.Map // project number to the Consumption that its Stream has not seen yet
-	audiences    sync.Map // project number to the audience of its Stream
+	readings     sync.Map // project number to its latest BrokerReading
+	rollCalls    sync.Map // project number to the *RollCall that its Stream has not seen yet
+	rosters      sync.Map // project number to the Roster of its Stream
 }
 
 // NewRouter builds a Router. It fails on a redaction pattern that does not compile.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/trend"
 	"signalbox/appliance/kit/optional"
 	"signalbox/store"
@@ -32,10 +33,7 @@ type StalledQueue struct {
 	Queued, Held int64         // due tasks in the broker, and those that workers have prefetched
 	Running      *RunningTask  // the oldest, if possible of a name that has run before; nil if none is known to run
 	LongestRun   time.Duration // of tasks with that one's name; 0: none is known
-	Shutdown     *Shutdown     // that keeps some of the prefetched tasks; nil if none does
-	Unheard      string        // a worker that had prefetched some, and has not been heard since a gap
 	Online, Down []Worker      // that may consume it; Down has only those that left when it stopped
-	Silent       *Worker       // that may consume it and hang in a solo pool; nil if there is none, or an online worker is known to consume it
 }
 
 // RunningTask is a started task that nothing shows to have left its worker.
@@ -126,19 +124,12 @@ func (w *queueWatch) waitingIn(q Queue) StalledQueue {
 	if q.showsEveryTake() { // after the visibility timeout, Redis puts prefetched tasks back into the queue
 		s.Held = min(s.Held, *q.ReservedCount)
 	}
-	if s.Held == 0 {
-		s.Shutdown, s.Unheard = nil, ""
-	}
 	return s
 }
 
 func (s *StalledQueue) addHeld(t *heldTask) {
 	s.Held++
 	s.Since = earlier(cmp.Or(s.Since, t.dueAt), t.dueAt)
-	s.Shutdown = cmp.Or(s.Shutdown, t.shutdown)
-	if t.isHolderUnheard {
-		s.Unheard = t.holder
-	}
 }
 
 func earlier(a, b time.Time) time.Time {
@@ -177,29 +168,40 @@ func (w *queueWatch) unexplained(suspects []StalledQueue) (stalled []StalledQueu
 		own := runs.of(&s, c.others)
 		hearsEnds := observed && (len(own) > 0 || !slices.ContainsFunc(s.Online, Worker.mayHideEnds))
 		isProven := s.standsStill(now) && s.showsEveryTake()
-		isBlocked := func(w Worker) bool { return w.runsSoloTask(now) }
-		if !hearsEnds && !isProven || slices.ContainsFunc(own, runs.isOnTime) || slices.ContainsFunc(s.Online, isBlocked) {
+		isBusy, err := w.anyInSoloTask(s.Online)
+		if err != nil {
+			return nil, err
+		}
+		if !hearsEnds && !isProven || slices.ContainsFunc(own, runs.isOnTime) || isBusy {
 			continue
 		}
 		runs.blame(&s, own)
-		if len(c.taking) == 0 && s.Held == 0 {
-			s.Silent = c.lastToFallSilent()
-		}
 		s.Down = c.downSince(s.Since)
 		stalled = append(stalled, s)
 	}
 	return stalled, nil
 }
 
-// lastToFallSilent returns nil if no worker that is down may be in a solo task. Such a one can have stopped long before a task had to wait.
-func (c consumers) lastToFallSilent() *Worker {
-	var last *Worker
-	for _, w := range c.gone {
-		if w.Down() && w.MayOnlyBeBusy() && (last == nil || w.OfflineSince.After(*last.OfflineSince)) {
-			last = &w
+// anyInSoloTask reports whether one of the workers is busy, and has been for no longer than one of its tasks may take.
+func (w *queueWatch) anyInSoloTask(workers []Worker) (bool, error) {
+	for _, worker := range workers {
+		if worker.OfflineReason != agent.EndBusy {
+			continue
+		}
+		names, err := namesRunBy(w.tx, w.projectNo, worker.Name)
+		if err != nil {
+			return false, err
+		}
+		longest, err := trend.LongestRuns(w.tx, w.projectNo, names)
+		allowed := firstRunTime
+		for _, run := range longest {
+			allowed = max(allowed, allowedRun(run))
+		}
+		if err != nil || w.tx.Now().Sub(*worker.OfflineSince) < allowed {
+			return true, err
 		}
 	}
-	return last
+	return false, nil
 }
 
 // downSince returns the workers that left when a queue's trouble began, or later.
@@ -301,16 +303,11 @@ func (w Worker) mayHideEnds() bool {
 	return !w.EventsOffSince.IsZero() || w.Engine == streamEngine && !w.ByStream && w.Processed == 0
 }
 
-// runsSoloTask reports whether the worker's silence is taken for a long task. See explainsSilence and patience.
-func (w *Worker) runsSoloTask(now time.Time) bool {
-	return w.ByStream && w.State == "online" && w.LastHeartbeat != nil && now.Sub(*w.LastHeartbeat) > time.Minute
-}
-
 // waitsSince returns when the task was first received for the attempt that has not started yet. Redis delivers a prefetched task
 // again after each visibility timeout, also to the worker that has it.
 func (t *heldTask) waitsSince() time.Time {
 	since := t.updatedAt
-	for _, s := range slices.Backward(historyOf(streamEngine, &Head{History: t.history}).steps) {
+	for _, s := range slices.Backward(t.steps().steps) {
 		if s.kind != stepReceived {
 			break
 		}
@@ -319,55 +316,46 @@ func (t *heldTask) waitsSince() time.Time {
 	return since
 }
 
-// tasksDueFor returns Celery's received tasks that have been due for so long.
-func tasksDueFor(tx store.Reader, projectNo int64, d time.Duration) ([]heldTask, error) {
-	until := tx.Now().Add(-d)
-	held, err := tasksHeldSince(tx, projectNo, until)
-	return slices.DeleteFunc(held, func(t heldTask) bool { return t.dueAt.After(until) }), err
-}
-
-// overdueHeldTasks returns the tasks that have been due for StallAfter with a Celery worker that is online, late with its shutdown,
-// or unheard since a gap.
+// overdueHeldTasks returns the tasks that have been due for StallAfter with a Celery worker that is there or shutting down, and that
+// no rate limit is known to hold back.
 func overdueHeldTasks(tx store.Reader, projectNo int64) (overdue []heldTask, err error) {
-	held, err := tasksDueFor(tx, projectNo, StallAfter)
+	until := tx.Now().Add(-StallAfter)
+	held, err := tasksHeldSince(tx, projectNo, until)
+	held = slices.DeleteFunc(held, func(t heldTask) bool { return t.dueAt.After(until) })
 	if err != nil || len(held) == 0 {
 		return nil, err
 	}
-	h, err := loadHolders(tx, projectNo)
+	holders, err := loadHolders(tx, projectNo)
 	if err != nil {
 		return nil, err
 	}
-	processes := processFinder{tx: tx}
-	mayHaveETA := map[string][]heldTask{} // by holder
+	mayHaveETA, room := map[string][]heldTask{}, map[string]int64{} // by holder; an agent does not report ETAs
 	for _, t := range held {
-		steps, err := h.locate(&t, &processes)
+		h, err := holders.of(&t)
 		if err != nil {
 			return nil, err
 		}
-		isExplained := func(w Worker) bool {
-			hasRestarted := !w.CrashedAt.Before(t.updatedAt)
-			hasMovedOn := h.started[w.Name].After(t.dueAt)
-			return hasRestarted || hasMovedOn || w.limitsRateOf(t.name)
-		}
-		workers := h.of(&t)
-		isKeptWaiting := !t.isHolderGone && len(workers) > 0 && !slices.ContainsFunc(workers, isExplained)
-		if t.shutdown != nil {
-			isKeptWaiting = t.shutdown.isLate
-		} else if t.isHolderUnheard { // Only the broker knows: see mayHold.
-			isKeptWaiting = true
-		}
+		workers := holders.mayHave(h, t.queue)
 		switch {
-		case !isKeptWaiting:
-		case steps.streamHeardLastReceipt():
+		case h.isGone && !h.isStopping, slices.ContainsFunc(workers, func(w Worker) bool { return w.limitsRateOf(t.name) }):
+		case t.steps().streamHeardLastReceipt():
 			gap, err := gapAfter(tx, projectNo, t.updatedAt)
 			if err != nil {
 				return nil, err
 			}
 			t.beforeGap = gap != nil
 			overdue = append(overdue, t)
-		case haveReportedAfter(workers, t.waitsSince()):
-			mayHaveETA[t.holder] = append(mayHaveETA[t.holder], t)
+		case len(workers) > 0 && !slices.ContainsFunc(workers, func(w Worker) bool { return !w.reportedAfter().After(t.waitsSince()) }):
+			mayHaveETA[h.name], room[h.name] = append(mayHaveETA[h.name], t), 0
+			for _, w := range workers {
+				room[h.name] += w.mostTasksWithETA()
+			}
 		}
 	}
-	return append(overdue, h.tooManyForETAs(mayHaveETA)...), nil
+	for name, tasks := range mayHaveETA {
+		if int64(len(tasks)) > room[name] {
+			overdue = append(overdue, tasks...)
+		}
+	}
+	return overdue, nil
 }

@@ -9,7 +9,7 @@ import (
 const (
 	sqlDueAt     = `max(received_at, coalesce(eta, 0))`
 	sqlHeldSince = `SELECT name, coalesce(queue, ''), updated_at, received_at, eta, history FROM tasks t INDEXED BY tasks_held
-WHERE project_no = ? AND state = 'received' AND ` + sqlDueAt + ` BETWEEN ? AND ? AND engine = 'celery' AND NOT ` + sqlDropped + `
+WHERE project_no = ? AND state = 'received' AND ` + sqlDueAt + ` BETWEEN ? AND ? AND engine = 'celery' AND NOT ` + sqlOverdue + `
 AND max(min(created_at, received_at), coalesce(eta, 0)) <= ? ORDER BY ` + sqlDueAt + ` DESC LIMIT ?`
 	sqlRunningTasks = `SELECT id, task_id, engine, name, coalesce(queue, ''), coalesce(worker_name, ''), started_at FROM tasks t INDEXED BY tasks_started
 WHERE state = 'started' AND started_at > ? AND project_no = ? AND NOT (` + sqlJudged + `) ORDER BY started_at DESC LIMIT ?`
@@ -31,4 +31,10 @@ func runningTasks(tx store.Reader, projectNo int64) ([]RunningTask, error) {
 		err = row.Scan(&t.ID, &t.TaskID, &t.Engine, &t.Name, &t.Queue, &t.Worker, &t.StartedAt)
 		return t, err
 	}, `SELECT * FROM (`+sqlRunningTasks+`) ORDER BY started_at`, tx.Now().Add(-outageShown), projectNo, maxStallTasks)
+}
+
+// namesRunBy returns the names of the newest tasks of a Celery worker.
+func namesRunBy(tx store.Reader, projectNo int64, worker string) ([]string, error) {
+	return store.Column[string](tx, `SELECT DISTINCT name FROM tasks NOT INDEXED WHERE task_no > (SELECT max(task_no) FROM tasks) - ?
+AND project_no = ? AND worker_name = ?`, waitingWindow, projectNo, worker)
 }

@@ -38,18 +38,12 @@ type Stream struct {
 	heardUntil     time.Time
 	problems       streamProblems
 	settled        bool // the workers from before the gap have had their time to be heard
-	waiting        waitingTasks
-	retried        []string // the ids of the tasks that Celery has queued again since findWaitingTasks
-	starts         *startCounter
-	reservations   map[string]reservation // by task id; nil before the first reading of the broker
-	overdue        overdueWatch
-	ended          endedProcesses
-	consumers      consumerWatch
-	publishers     publisherWatch
-	shutdowns      []*shutdown
-	soloTaskAt     time.Time // when a worker was last taken to be running a task in a solo pool
 
-	unreportedUntil time.Time // when a process without task events was last heard, of those that have been replaced
+	changed        map[*streamWorker]bool   // to be stored with the next commit
+	beforeGap      map[processKey]time.Time // the since of the stored processes that have not been heard again
+	connections    connectionCount
+	soloTaskMayRun bool      // the broker does not rule out that a worker runs a task which it has not announced
+	unreportedAt   time.Time // as in Roster
 }
 
 // Subscribed records that the server listens from now on, which closes the open gap.
@@ -57,21 +51,20 @@ func (r *Router) Subscribed(ctx context.Context, projectNo int64, projectID uuid
 	if r.backlog.holding() {
 		return nil, ErrHeldBack
 	}
-	r.takeListing(projectNo) // These are from before the gap.
-	r.consumption.Delete(projectNo)
 	now := r.clock.Now()
 	s := &Stream{r: r, workers: map[string]*streamWorker{}, began: r.clock.Elapsed(), savedAt: r.clock.Elapsed(), heardUntil: now,
-		peer: agent.Peer{ProjectNo: projectNo, ProjectID: projectID, SessionStartedAt: now}}
+		changed: map[*streamWorker]bool{}, peer: agent.Peer{ProjectNo: projectNo, ProjectID: projectID, SessionStartedAt: now}}
 	err := r.st.Update(ctx, "listen to Celery's events", func(tx *store.Tx) (err error) {
 		s.peer.AgentNo, err = setStreamListening(tx, projectNo, now)
 		if err != nil {
 			return err
 		}
-		s.starts, err = loadStartCounter(tx, projectNo, now)
+		s.beforeGap, err = selectStreamProcesses(tx, projectNo)
 		return err
 	})
 	s.decoder = r.newDecoder(s.peer, now)
 	s.decoder.fromStream = true
+	r.hub.Wake(AskWorkers{projectNo})
 	return s, err
 }
 
@@ -92,21 +85,17 @@ func (s *Stream) Hear(ctx context.Context, heard []Heard) error {
 		e := &heard[i]
 		s.problems.heardAny = true
 		if e.Type.OfWorker() {
-			s.starts.hearWorker(e)
 			steps = append(steps, s.workerEvent(e)...)
 			continue
 		}
-		if e.Type == celeryevent.TaskStarted {
-			s.starts.hearStart(e)
-		}
-		if e.Type == celeryevent.TaskRetried && len(s.retried) < waitingWindow {
-			s.retried = append(s.retried, e.TaskID)
-		}
-		steps = append(steps, s.workerIsBusy(e)...)
+		steps = append(steps, s.taskEvent(e)...)
 		if ev, ok := s.decode(e); ok {
 			steps = append(steps, streamStep{event: &ev})
 		} else {
 			s.Skip(celeryevent.Skipped{celeryevent.BadTaskID: 1})
+		}
+		if e.Type == celeryevent.TaskCancelled {
+			steps = append(steps, s.abort(e))
 		}
 	}
 	return s.store(ctx, s.r.st, steps)
@@ -115,11 +104,10 @@ func (s *Stream) Hear(ctx context.Context, heard []Heard) error {
 // CaughtUp says that Hear has had all that was published before a moment, which is given by both of the clock's scales. Only then
 // does the silence of a worker mean something.
 func (s *Stream) CaughtUp(ctx context.Context, at time.Time, elapsed time.Duration) error {
-	steps, err := s.weighReading(ctx, at)
-	if err != nil {
+	if err := s.weighReading(ctx); err != nil {
 		return err
 	}
-	steps = slices.Concat(steps, s.silences(at), s.saveProblems(elapsed))
+	steps := slices.Concat(s.weighAnswers(), s.silences(at), s.saveProblems(elapsed))
 	if !s.settled && elapsed-s.began >= agent.ReconnectWithin {
 		s.settled = true
 		steps = append(steps, streamStep{change: func(tx *store.Tx) error { return giveUpUnheardWorkers(tx, s.peer.ProjectNo) }})
@@ -127,29 +115,19 @@ func (s *Stream) CaughtUp(ctx context.Context, at time.Time, elapsed time.Durati
 	}
 	if elapsed-s.savedAt >= streamSaveEvery {
 		s.savedAt = elapsed
-		if s.settled { // by now the agents have sent what they had buffered
-			s.starts.forgetSilent(at.Add(-forgetWorkerAfter))
-			if err := s.findWaitingTasks(ctx); err != nil {
-				return err
+		for _, w := range s.workers { // An agent's silence may have made an unresponsive worker offline.
+			if w.unsaved || w.representative().end == agent.EndUnresponsive {
+				s.changed[w] = true
 			}
-			if err := s.searchBusyQueues(ctx, elapsed); err != nil {
-				return err
-			}
-			marks, err := s.findOverdue(ctx, elapsed)
-			if err != nil {
-				return err
-			}
-			steps = append(steps, marks...)
 		}
-		steps = append(steps, s.heartbeats()...)
-		steps = append(steps, streamStep{change: s.settleWaitingTasks},
-			streamStep{change: func(tx *store.Tx) error { return setStreamProgress(tx, s.peer.ProjectNo, at) }})
+		steps = append(steps, s.forgetEnded(at.Add(-forgetProcessAfter))...)
+		steps = append(steps, streamStep{change: func(tx *store.Tx) error { return setStreamProgress(tx, s.peer.ProjectNo, at) }})
 	}
 	if err := s.store(ctx, s.r.lazyLane(), steps); err != nil {
 		return err
 	}
 	s.heardUntil = at
-	s.r.audiences.Store(s.peer.ProjectNo, s.audience())
+	s.publishRoster(at)
 	return nil
 }
 
@@ -160,6 +138,10 @@ type streamStep struct {
 }
 
 func (s *Stream) store(ctx context.Context, lane writeLane, steps []streamStep) error {
+	if len(s.changed) > 0 {
+		steps = append(steps, streamStep{change: s.saveWorkers})
+		defer clear(s.changed)
+	}
 	if len(steps) == 0 {
 		return nil
 	}
@@ -168,9 +150,6 @@ func (s *Stream) store(ctx context.Context, lane writeLane, steps []streamStep) 
 	}
 	var w *ingest
 	err := lane.Update(ctx, "store Celery's events", func(tx *store.Tx) error {
-		if err := s.starts.save(tx); err != nil {
-			return err
-		}
 		w = newIngest(s.r, tx, &group{peer: s.peer})
 		frame := &preparedFrame{}
 		for _, step := range steps {

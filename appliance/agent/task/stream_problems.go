@@ -23,6 +23,7 @@ type streamProblems struct {
 	skipped   celeryevent.Skipped
 	skippedAt [len(celeryevent.Skipped{})]time.Duration // by Clock.Elapsed
 	warning   string
+	asking    string // why workers do not answer on the control channel
 	heardAny  bool
 	stored    string
 }
@@ -56,6 +57,9 @@ func (s *Stream) saveProblems(elapsed time.Duration) []streamStep {
 	}
 	if p.warning != "" {
 		parts = append(parts, p.warning)
+	}
+	if p.asking != "" {
+		parts = append(parts, p.asking)
 	}
 	if !p.heardAny && elapsed-s.began >= firstEventWithin {
 		parts = append(parts, nothingHeard)

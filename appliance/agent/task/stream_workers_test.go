@@ -148,7 +148,7 @@ func (p *heardWorker) ignores(taskID string) {
 	p.active--
 }
 
-func TestIgnoredTasksAreToldFromRunningOnesOnABusyWorker(t *testing.T) {
+func TestIgnoredTasksOfABusyWorkerAreNotLostInItsShutdown(t *testing.T) {
 	r := newStreamRig(t)
 	w := r.worker("w")
 	w.starts("first")
@@ -159,7 +159,7 @@ func TestIgnoredTasksAreToldFromRunningOnesOnABusyWorker(t *testing.T) {
 	w.finishes("first")
 	w.ignores("ignored last")
 	r.run(2 * time.Minute)
-	r.wantTasks("never idle", "first success | ignored unknown | ignored last started | second started")
+	r.wantTasks("never idle", "first success | ignored started | ignored last started | second started")
 	w.shutsDown()
 	r.clock.Advance(2 * time.Second)
 	w.says(celeryevent.WorkerHeartbeat) // as under gevent
@@ -220,20 +220,15 @@ func TestAGapProvesNoLossOfATask(t *testing.T) {
 	r.wantWorkers("in the gap", "leaves unknown not_listening | stays unknown not_listening")
 	r.wantTasks("in the gap", "due later received | ended started | ended too started | waited received")
 	r.resume()
-	r.exec(`INSERT INTO queues (id, project_no, engine, name, pending_count, counted_at, last_seen_at, created_at)
-		VALUES (randomblob(16), 1, 'celery', 'celery', 5, ?1, ?1, ?1)`, r.clock.Now())
 	r.run(3 * time.Minute)
 	r.wantWorkers("after it", "leaves unknown left_in_gap | stays online")
-	r.wantTasks("with a backlog", "due later received | ended unknown | ended too unknown | waited received")
-	r.exec(`UPDATE queues SET pending_count = 0`)
-	r.run(10 * time.Second)
-	r.wantTasks("without", "due later received | ended unknown | ended too unknown | waited unknown")
+	r.wantTasks("after it", "due later received | ended unknown | ended too unknown | waited received")
 	r.wantAlerts("throughout", "leaves left_in_gap")
 	undone := testkit.Must(r.records.ListTasks(t.Context(), 1, task.Filter{Undone: true}, agent.Page{Limit: 10})).Rows
-	if len(undone) != 3 || undone[0].Undone != task.AsMayNotBeDone || undone[2].Undone != task.AsMayNotBeDone {
+	if len(undone) != 2 || undone[0].Undone != task.AsMayNotBeDone || undone[1].Undone != task.AsMayNotBeDone {
 		t.Errorf("undone: %+v", undone)
 	}
-	r.want("an agent will be asked about", r.text(`SELECT task_id FROM tasks WHERE missing_at IS NOT NULL ORDER BY 1`), "ended | ended too | waited")
+	r.want("an agent will be asked about", r.text(`SELECT task_id FROM tasks WHERE missing_at IS NOT NULL ORDER BY 1`), "ended | ended too")
 	e := testkit.Must(r.records.ExplainTask(t.Context(), 1, "celery", "ended"))
 	if text := strings.Join(e.Sentences, " "); !strings.Contains(text, "from 2026-06-01T12:02:00Z to 2026-06-01T12:12:00Z") ||
 		!strings.HasPrefix(e.Summary, "Its outcome is unknown") {
@@ -255,42 +250,6 @@ func (r *streamRig) sends(taskID, queue string) {
 
 func (r *streamRig) summary(taskID string) string {
 	return testkit.Must(r.records.ExplainTask(r.t.Context(), 1, "celery", taskID)).Summary
-}
-
-func TestAnIdleWorkerDoesNotServeAQueueThatWaits(t *testing.T) {
-	r := newStreamRig(t)
-	w := r.worker("w")
-	w.starts("long")
-	r.run(time.Minute)
-	r.sends("t", "mail")
-	r.counted("mail", 3, 0)
-	r.counted("rate-limited", 3, 4)
-	r.run(5 * time.Minute)
-	r.wantAlerts("it may only be busy", "")
-	w.finishes("long")
-	r.run(90 * time.Second)
-	r.wantAlerts("idle", "queue mail")
-	r.want("why", r.summary("t"), "There is no worker for queue mail.")
-	r.run(10 * time.Minute)
-	r.wantAlerts("nothing has moved for long", "queue rate-limited")
-}
-
-func TestATaskThatLeavesItsQueueUnheardIsUnknown(t *testing.T) {
-	r := newStreamRig(t)
-	w := r.worker("w")
-	for _, queue := range []string{"empty", "full", "uncounted"} {
-		r.sends("in "+queue, queue)
-	}
-	r.sends("held", "empty")
-	r.hear(taskEvent("received", "held", "w"))
-	r.counted("empty", 0, 0)
-	r.counted("full", 0, 1)
-	r.run(2 * time.Minute)
-	r.wantTasks("states", "held received | in empty unknown | in full pending | in uncounted pending")
-	r.want("why", r.summary("in empty"), "It was never seen starting, so it may not have run at all.")
-	w.shutsDown()
-	r.worker("next")
-	r.want("stranded", r.summary("held"), "The worker that had taken it, w, has gone away.")
 }
 
 func TestTheBrokerRevealsAcksLate(t *testing.T) {
@@ -350,33 +309,4 @@ func (g *fleetRig) wantCrashLoops(when, want string) {
 		g.want(when, strings.Join(names, " "), want)
 		return err
 	}))
-}
-
-// One busy worker is enough to keep the counts from proving it.
-func TestAQueueOfWhichNoWorkerTakesAnyTaskSeemsToHaveNone(t *testing.T) {
-	r := newTrendRig(t, nil)
-	r.worker("idle")
-	r.sends("long", "pdf")
-	r.worker("busy").starts("long")
-	r.run(time.Minute)
-	r.sends("t", "sms")
-	r.sends("behind others", "mail")
-	r.counted("sms", 2, 0)
-	r.counted("mail", 2, 4)
-	r.want("just sent", r.summary("t"), "There may be a backlog: queue sms held 2 tasks when it was last counted.")
-	r.run(6 * time.Minute)
-	r.want("untouched", r.summary("t"), "Probably no worker consumes queue sms: its tasks wait, and no worker has taken any.")
-	r.want("some are taken", r.summary("behind others"), "There may be a backlog: queue mail held 2 tasks when it was last counted.")
-	r.view(func(tx store.Reader) error {
-		stalled, err := task.StalledQueues(tx, 1, nil)
-		if len(stalled) != 2 {
-			t.Errorf("stalled: %+v", stalled)
-		}
-		for _, q := range stalled {
-			if q.SeemsUnconsumed(q.Online, tx.Now()) != (q.Name == "sms") {
-				t.Errorf("the likely cause of %s is wrong", q.Name)
-			}
-		}
-		return err
-	})
 }

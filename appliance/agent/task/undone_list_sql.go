@@ -26,11 +26,10 @@ WHERE `
 AND f.event_no = e.event_no AND f.failure_group_no = ` + sqlGroupNo + ` WHERE e.task_no = n.task_no)`
 )
 
-// selectOpenFailures returns the failed, lost, expired, dropped and overdue tasks among q that no later failure in the group stands for,
+// selectOpenFailures returns the failed, lost, expired and overdue tasks among q that no later failure in the group stands for,
 // and their numbers. uuid.Nil is any group.
 func selectOpenFailures(tx store.Reader, q store.Where, group uuid.UUID) (failed []groupMember, numbers []int64, err error) {
-	q.And(`(+t.state = 'failure' OR ` + sqlJudged + ` OR ` + sqlEndedUnheard + ` OR ` + SQLIsExpired +
-		` OR ` + sqlDropped + ` OR ` + sqlOverdue + `)`)
+	q.And(`(+t.state = 'failure' OR ` + sqlJudged + ` OR ` + sqlEndedUnheard + ` OR ` + SQLIsExpired + ` OR ` + sqlOverdue + `)`)
 	if group == uuid.Nil {
 		q.And(`NOT EXISTS (` + sqlFailedLater + `)`)
 	} else {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"signalbox/appliance/agent"
-	"signalbox/appliance/agent/celeryevent"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/store"
@@ -282,86 +281,6 @@ func TestAnAgentsFailedCheckMayBeAWarmShutdown(t *testing.T) {
 	checkAfter(2*time.Minute, "when that should have ended", 1)
 }
 
-// runsSolo runs a task as the solo pool does on Redis, which sends nothing until it has ended.
-func (p *heardWorker) runsSolo(taskID string, d time.Duration) {
-	began := p.r.clock.Now()
-	p.dies()
-	p.r.run(d)
-	for _, kind := range []string{"received", "started"} {
-		e := taskEvent(kind, taskID, p.name)
-		e.At = began
-		p.r.hear(e)
-	}
-	p.reports("succeeded", taskID)
-	p.processed++
-	p.r.alive = append(p.r.alive, p)
-	p.says(celeryevent.WorkerHeartbeat)
-}
-
-func TestASoloWorkerMayBeSilentForTwiceItsLongestTask(t *testing.T) {
-	r := newStreamRig(t)
-	w := r.worker("solo")
-	r.run(2 * time.Minute)
-	w.runsSolo("first", 50*time.Second)
-	w.runsSolo("second", 90*time.Second)
-	w.runsSolo("third", 170*time.Second)
-	r.wantAlerts("its tasks", "")
-	w.dies()
-	r.run(8 * time.Minute)
-	r.wantAlerts("its death", "solo missed_heartbeats")
-	r.view(func(tx store.Reader) error {
-		down, err := task.DownWorkers(tx, 1)
-		if len(down) != 1 || !strings.Contains(down[0].WhyOffline(), "--pool solo") {
-			t.Errorf("the doubt is not mentioned: %+v", down)
-		}
-		return err
-	})
-}
-
-// runReserving is run while the broker's readings show the tasks as reserved.
-func (r *streamRig) runReserving(d time.Duration, tasks ...task.ReservedTask) {
-	for ; d > 0; d -= 10 * time.Second {
-		r.run(8 * time.Second)
-		r.router.Consumed(1, task.Consumption{Reserved: tasks})
-		r.run(2 * time.Second)
-	}
-}
-
-func TestAnUnannouncedTaskExplainsASoloWorkersSilence(t *testing.T) {
-	const offline = "solo missed_heartbeats"
-	for name, c := range map[string]struct {
-		prepare  func(r *streamRig, long *task.ReservedTask)
-		patience time.Duration
-	}{
-		"nothing else waits": {func(*streamRig, *task.ReservedTask) {}, time.Hour},
-		"tasks wait":         {func(r *streamRig, _ *task.ReservedTask) { r.counted("mail", 3, 1) }, 9 * time.Minute},
-		"it had a countdown": {func(r *streamRig, long *task.ReservedTask) {
-			long.ETA = r.clock.Now().Add(time.Second)
-			r.hear(taskEvent("received", long.TaskID, "solo"))
-			r.counted("mail", 3, 1)
-		}, 9 * time.Minute},
-		"it was reserved before": {func(r *streamRig, long *task.ReservedTask) { r.runReserving(20*time.Second, *long) }, time.Minute},
-		"another worker has it": {func(r *streamRig, long *task.ReservedTask) {
-			other := r.worker("other")
-			r.runReserving(12 * time.Minute) // or it would count as the successor
-			other.starts(long.TaskID)
-		}, time.Minute},
-	} {
-		t.Run(name, func(t *testing.T) {
-			r := newTrendRig(t, nil)
-			w := r.worker("solo")
-			r.runReserving(2 * time.Minute)
-			long := task.ReservedTask{TaskID: "long", Name: "job", Queue: "mail"}
-			c.prepare(r, &long)
-			w.dies()
-			r.runReserving(c.patience-10*time.Second, long)
-			r.wantAlerts("while it may be busy", "")
-			r.runReserving(30*time.Second, long)
-			r.wantAlerts("afterwards", offline)
-		})
-	}
-}
-
 func TestAQueueIsUnservedOnlyAfterAWarmShutdownHasEnded(t *testing.T) {
 	r := newStreamRig(t)
 	w := r.worker("w")
@@ -450,5 +369,24 @@ func TestAnAgentTellsReplacementsAfterARetryFromALoop(t *testing.T) {
 				return err
 			})
 		})
+	}
+}
+
+func TestPlainRetriesAreToldFromErrors(t *testing.T) {
+	t.Parallel()
+	for reason, want := range map[string]bool{
+		"None":                                  true,
+		"Retry(Retry(...), None, 1)":            true,
+		"Retry in 10s":                          true,
+		"Retry at 2026-06-01 12:00:00.5+00:00":  true,
+		"":                                      false,
+		"OSError('down')":                       false,
+		"Retry in 10s: OSError('down')":         false,
+		"Retry(Retry(...), OSError('down'), 1)": false,
+		"Retry at 2026-06-01 12:00:00+00:00: KeyError(1)": false,
+	} {
+		if task.IsPlainRetry(reason) != want {
+			t.Errorf("%q: want %t", reason, want)
+		}
 	}
 }

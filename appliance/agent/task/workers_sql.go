@@ -110,13 +110,12 @@ const (
 	SQLReport        = `latest('workers.report', w.worker_no, w.report)`
 	SQLQueueLastSeen = `latest('queues.last_seen_at', q.queue_no, q.last_seen_at)`
 	sqlCountedAt     = `latest('queues.counted_at', q.queue_no, q.counted_at)`
-	sqlIdleAt        = `latest('workers.idle_at', w.worker_no, w.idle_at)`
 )
 
 const sqlWorkerSelect = `SELECT w.id, p.id, w.engine, w.name, w.hostname, w.pid, w.concurrency, w.queues, w.state,
 ` + SQLLastHeartbeat + `, w.load_average, w.active_tasks, w.processed, w.failed, w.succeeded, w.retried, ` + sqlSettings + `, w.created_at,
 w.last_finished_at, w.last_finished_task_id, w.slot_no IS NOT NULL, w.offline_since, coalesce(w.offline_reason, ''),
-w.replaced_by IS NOT NULL, w.offline_notified, w.by_stream, w.events_off_since, w.crashes, w.crashed_at, ` + sqlIdleAt + `, w.name_shared_since
+w.replaced_by IS NOT NULL, w.offline_notified, w.by_stream, w.events_off_since, w.crashes, w.crashed_at, w.lists_queues, w.name_shared_since
 FROM workers w JOIN projects p ON p.project_no = w.project_no WHERE w.project_no = ?1`
 
 // recentWorkers returns the workers that are online or were within the last day, by engine and name. It does not read the others.
@@ -176,7 +175,7 @@ func scanWorker(row *store.Row) (w Worker, err error) {
 	err = row.Scan(&w.ID, &w.ProjectID, &w.Engine, &w.Name, &w.Hostname, &w.PID, &w.Concurrency, &queues, &w.State, &heartbeat,
 		&w.LoadAverage, &w.ActiveTasks, &w.Processed, &w.Failed, &w.Succeeded, &w.Retried, &w.Metadata, &w.CreatedAt,
 		&finished, &w.LastFinishedTaskID, &w.Bound, &offline, &reason, &w.Replaced, &w.IsConfirmedDown, &w.ByStream,
-		&w.EventsOffSince, &w.Crashes, &w.CrashedAt, &w.idleAt, &w.NameSharedSince)
+		&w.EventsOffSince, &w.Crashes, &w.CrashedAt, &w.listsQueues, &w.NameSharedSince)
 	if err != nil {
 		return w, err
 	}

@@ -51,7 +51,7 @@ type Worker struct {
 
 	Liveness      string  `json:"liveness" limit:"enum=connection|heartbeats|last_seen" doc:"What state rests on: its own connection, its heartbeats among Celery's events, or when it was last reported"`
 	OfflineSince  *Time   `json:"offline_since" doc:"Set while it is not online"`
-	OfflineReason *string `json:"offline_reason" doc:"shutdown, connection_lost, missed_heartbeats, revoked, server_restart, not_reconnected, not_listening or left_in_gap"`
+	OfflineReason *string `json:"offline_reason" doc:"shutdown, connection_lost, missed_heartbeats, revoked, server_restart, not_reconnected, not_listening, left_in_gap, busy or unresponsive"`
 	IsDown        bool    `json:"is_down" doc:"Gone without a known shutdown, and not replaced by a new worker"`
 	EventsOff     bool    `json:"events_off,omitempty" doc:"It runs tasks and sends no task events: start it with -E"`
 }

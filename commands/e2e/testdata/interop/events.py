@@ -1,5 +1,6 @@
 """A Celery application without an agent. As a program it sends one task of each kind."""
 
+import ctypes
 import json
 import os
 import time
@@ -12,6 +13,7 @@ app.conf.update(
     broker_transport_options=json.loads(os.environ.get("INTEROP_OPTIONS", "{}")),
     task_default_queue="orders",
     task_send_sent_event=True,
+    worker_pool_restarts="INTEROP_RESTARTS" in os.environ,
 )
 
 
@@ -27,8 +29,14 @@ def read(n: float) -> None:
 
 
 @app.task(name="endless")
-def endless() -> None:
+def endless(*_arguments: str) -> None:
     time.sleep(3600)
+
+
+@app.task(name="block")
+def block(seconds: int) -> None:
+    """Waits in a call that does not yield to gevent."""
+    ctypes.CDLL(None).sleep(seconds)
 
 
 def descend(depth: int, address: str) -> None:
