@@ -104,7 +104,7 @@ func TestInteropADeadBeatIsNoticedWithoutAnAgent(t *testing.T) {
 	m.says(cli.ExitOK, "listening", "brokers set --events --control --url %s", m.broker)
 	beat := m.startCelery("beat", "beat", "--schedule", m.dir+"/beat")
 	m.awaitOutput(`"expression":"*/15 3,4 * * *"`, "schedules list")
-	m.awaitOutput(`"status":"acked_success"`, "fires list often")
+	m.awaitOutput(`"status":"acked_success"`, "fires list --schedule often")
 	beat.stop()
 	m.awaitOutput("schedule often is overdue", "status")
 	m.expectNotStored("hunter2")

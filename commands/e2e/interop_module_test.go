@@ -268,3 +268,26 @@ func TestInteropModuleHidesArgumentsFromTheAgent(t *testing.T) {
 		})
 	}
 }
+
+func TestInteropModuleKnowsWhetherRetriesOnAnotherWorkerChangedTheArguments(t *testing.T) {
+	t.Parallel()
+	for id, isFirst := range map[string]bool{"unchanged": true, "mutated": false} {
+		t.Run(id, func(t *testing.T) {
+			m := newModuleRig(t, "-module")
+			m.env = append(m.env, "INTEROP_LEAVES=1")
+			m.startPool("solo")
+			m.sendCases(id)
+			<-m.worker.done
+			m.env = m.env[:len(m.env)-1]
+			m.startPool("prefork")
+			var reports []moduleReport
+			m.eventually("the report", func() (bool, any) {
+				reports = m.takeReports("")
+				return len(reports) > 0, nil
+			})
+			if len(reports) != 1 || reports[0].First != isFirst || reports[0].Retries != 2 {
+				t.Errorf("reported %v", reports)
+			}
+		})
+	}
+}

@@ -106,6 +106,15 @@ func newTasksShowCommand(opts *cli.Options) *cobra.Command {
 			}
 			doc := cli.Doc("task", t).With("events", rows).With("attempts", append([]shape.TaskAttempt{}, related.Attempts...)).
 				With("attempts_ambiguous", related.AttemptsAmbiguous)
+			if related.ExactRetry {
+				doc = doc.With("exact_retry", true)
+			}
+			if related.RetryRefusal != "" {
+				doc = doc.With("retry_refusal", related.RetryRefusal)
+			}
+			if related.MessageLeftOut != "" {
+				doc = doc.With("message_left_out", related.MessageLeftOut)
+			}
 			if related.CancelNote != "" {
 				doc = doc.With("cancel_note", related.CancelNote)
 			}

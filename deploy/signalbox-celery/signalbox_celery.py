@@ -10,6 +10,7 @@ import contextlib
 import copy
 import dataclasses
 import functools
+import hashlib
 import json as plain_json
 import logging
 import os
@@ -151,6 +152,8 @@ class Outbox:
             leave_out(report, "too_large" if size > REPORT_BYTES - 1024 else "queue_full")
             size, find_route = len(json.dumps(report)), None
         item = Pending(report, size, find_route)
+        if self.driver not in QUEUE_TYPES:
+            return item
         with self.changed:
             if len(self.pending) < MEMORY_LENGTH and self.size + size <= MEMORY_BYTES:
                 self.pending.append(item)
@@ -161,6 +164,8 @@ class Outbox:
         return item
 
     def count_dropped(self) -> None:
+        if self.driver not in QUEUE_TYPES:
+            return
         with self.changed:
             self.dropped += 1
             self.wake()
@@ -321,7 +326,8 @@ def default_route(app: Any, name: str, args: Any, kwargs: Any) -> str | None:
 def joins_chord(signature: Mapping[str, Any]) -> bool:
     """Returns whether a chord that has already begun waits for this step."""
     parts = signature.get("kwargs") or {}
-    inner = {"chord": [parts.get("body")], "chain": parts.get("tasks"), "group": parts.get("tasks")}.get(signature.get("subtask_type") or "")
+    by_type = {"chord": [parts.get("body")], "chain": parts.get("tasks"), "group": parts.get("tasks")}
+    inner = by_type.get(signature.get("subtask_type") or "")
     return bool((signature.get("options") or {}).get("chord")) or any(joins_chord(step) for step in inner or () if step)
 
 
@@ -361,25 +367,27 @@ class Reporter:
             self.first_bytes -= size
         return fields
 
-    def earliest_message(self, task: Mapping[str, Any], message: Any, headers: Mapping[str, Any]) -> Report:
+    def earliest_message(self, task: Mapping[str, Any], message: Any, headers: Mapping[str, Any], arguments: tuple[Any, Any]) -> Report:
         retries, kept, note = task.get("retries") or 0, self.take_first(task["id"]), headers.get(RETRY_HEADER) or {}
         # An application can reuse an id, so the kept message counts only if these retries began in this worker.
         if retries and kept and note.get("worker") == WORKER_ID:
             return kept | {"first": True}
-        if retries and note.get("unchanged") == retries:
+        if retries and note.get("arguments") and note["arguments"] == digest(snapshot(*arguments)):
             headers = {key: value for key, value in headers.items() if key != RETRY_HEADER} | {"retries": 0, "eta": None}
             retries = 0
         return describe_message(self.app, message, headers) | {"first": not retries}
 
     def report(self, task: Mapping[str, Any], message: Any, headers: Mapping[str, Any], event: Mapping[str, Any]) -> None:
         """`task` has the headers of protocol 2, which Celery also makes for a message of protocol 1."""
-        report = self.outbox.new_report("failure") | self.earliest_message(task, message, headers)
+        report = self.outbox.new_report("failure")
         try:
             body = message.payload
             args, kwargs, embed = (body.get("args"), body.get("kwargs"), body) if isinstance(body, Mapping) else body
         except Exception:  # noqa: BLE001  only the message of an unregistered task has not been decoded yet
-            leave_out(report, "unreadable")
             args, kwargs, embed = (), {}, {}
+            report |= {"queue": None, "priority": None, "first": False, "message": None, "left_out": "unreadable"}
+        else:
+            report |= self.earliest_message(task, message, headers, (args, kwargs))
         embed = embed or {}
         steps = [*(embed.get("chain") or ()), *(embed.get("callbacks") or ())]
         expires = maybe_iso8601(task.get("expires"))
@@ -481,6 +489,10 @@ def snapshot(args: Any, kwargs: Any) -> bytes | None:
         return None
 
 
+def digest(arguments: bytes | None) -> str:
+    return hashlib.sha256(arguments).hexdigest() if arguments else ""
+
+
 def original_arguments(request: Any) -> tuple[Any, Any]:
     """Returns the arguments as they were before the task ran."""
     before = request.get("signalbox_arguments")
@@ -496,15 +508,17 @@ def store_arguments(sender: Any, task_id: str, exception: BaseException, einfo: 
     """The agent's retry takes its arguments from the result backend, which Celery has written after the task could change them."""
     request = sender.request
     before = request.get("signalbox_arguments")
-    is_stored = sender.app.conf.result_extended and (not (request.ignore_result or sender.ignore_result) or sender.store_errors_even_if_ignored)
-    if is_stored and before and request.id == task_id and before != snapshot(request.args, request.kwargs):
+    is_ignored = (request.ignore_result or sender.ignore_result) and not sender.store_errors_even_if_ignored
+    if not sender.app.conf.result_extended or is_ignored:
+        return
+    if before and request.id == task_id and before != snapshot(request.args, request.kwargs):
         original = copy.copy(request)
         original.args, original.kwargs = original_arguments(request)
         sender.backend.store_result(task_id, exception, "FAILURE", einfo.traceback, original)
 
 
 def annotate_retries(task: Any) -> None:
-    """Makes Celery's own retries keep argsrepr and kwargsrepr, and say whether they still equal the first attempt."""
+    """Makes Celery's own retries keep argsrepr and kwargsrepr, and say where and with which arguments the first attempt ran."""
     make_signature = task.signature_from_request
 
     def signature_from_request(request: Any = None, args: Any = None, kwargs: Any = None, queue: Any = None, **options: Any) -> Any:
@@ -523,10 +537,12 @@ def annotate_retries(task: Any) -> None:
 def annotate_retry(app: Any, request: Any, signature: Any, has_same_options: bool) -> None:
     for part, text in hidden_arguments(app, request, *original_arguments(request)).items():
         signature.options.setdefault(part + "repr", text)
-    note = (request.headers or {}).get(RETRY_HEADER, {}) if request.retries else {"worker": WORKER_ID, "unchanged": 0}
-    before = request.get("signalbox_arguments")
-    if note.get("unchanged") == request.retries and has_same_options and before and before == snapshot(signature.args, signature.kwargs):
-        note = note | {"unchanged": request.retries + 1}
+    if request.retries:
+        note = (request.headers or {}).get(RETRY_HEADER, {})
+    else:
+        note = {"worker": WORKER_ID, "arguments": digest(request.get("signalbox_arguments"))}
+    if not has_same_options:  # such as another queue, so equal arguments no longer make it the first message
+        note = note | {"arguments": ""}
     signature.options["headers"] = {**(signature.options.get("headers") or {}), RETRY_HEADER: note}
 
 
@@ -630,23 +646,27 @@ def list_entries(scheduler: Any) -> list[Report]:
     entries = []
     for row in scheduler.Model.objects.select_related("interval", "crontab", "solar", "clocked").order_by("name"):
         with contextlib.suppress(ValueError):  # beat disables such a row
-            entry = {"task": row.task, "schedule": row.schedule, "args": json.loads(row.args or "[]"), "kwargs": json.loads(row.kwargs or "{}")}
+            entry = {"task": row.task, "schedule": row.schedule, "options": {"queue": row.queue},
+                     "args": json.loads(row.args or "[]"), "kwargs": json.loads(row.kwargs or "{}")}
             is_enabled = row.enabled and not (row.start_time and row.start_time.timestamp() > time.time())
-            entries.append(describe_entry(app, row.name, entry | {"options": {"queue": row.queue}}) | {"is_enabled": is_enabled})
+            entries.append(describe_entry(app, row.name, entry) | {"is_enabled": is_enabled})
     return entries
 
 
 def describe_entry(app: Any, name: str, entry: Mapping[str, Any]) -> Report:
     timing, options = schedules.maybe_schedule(entry["schedule"], app=app), entry.get("options") or {}
     if isinstance(timing, schedules.crontab):
-        fields = (timing.minute, 0, 59), (timing.hour, 0, 23), (timing.day_of_month, 1, 31), (timing.month_of_year, 1, 12), (timing.day_of_week, 0, 6)
+        fields = [(timing.minute, 0, 59), (timing.hour, 0, 23), (timing.day_of_month, 1, 31), (timing.month_of_year, 1, 12),
+                  (timing.day_of_week, 0, 6)]
         kind, expression = "cron", " ".join(cron_field(*field) for field in fields)
     elif isinstance(timing, schedules.schedule):
         kind, expression = "interval", f"{timing.seconds:f}".rstrip("0").removesuffix(".")
     elif isinstance(timing, schedules.solar):
         kind, expression = "solar", timing.event
-    else:
-        kind, expression = "clocked" if hasattr(timing, "clocked_time") else "cron", str(getattr(timing, "clocked_time", type(timing).__name__))
+    elif hasattr(timing, "clocked_time"):
+        kind, expression = "clocked", timing.clocked_time.isoformat()
+    else:  # Signalbox lists an expression that it cannot read as not monitored
+        kind, expression = "cron", type(timing).__name__
     queue = options.get("queue")
     return {
         "name": name,
@@ -688,23 +708,26 @@ class Signalbox(bootsteps.StartStopStep):
         super().__init__(worker, **options)
         app = worker.app
         outbox = Outbox(app, worker.hostname)
-        reporter = Reporter(app, outbox) if outbox.driver in QUEUE_TYPES else None
-        extend = functools.cache(lambda base: reporting_request(base, reporter)) if reporter else None
+        reporter = Reporter(app, outbox)
+        extend = functools.cache(lambda base: reporting_request(base, reporter))
         for task in app.tasks.values():
             annotate_retries(task)
-            if extend:
-                task.Request = extend(symbol_by_name(task.Request))
-        if reporter:
-            signals.task_unknown.connect(reporter.on_unknown_task, weak=False)
-            signals.worker_shutdown.connect(lambda **_: outbox.flush(), weak=False)
+            task.Request = extend(symbol_by_name(task.Request))
+        signals.task_unknown.connect(reporter.on_unknown_task, weak=False)
+        signals.worker_shutdown.connect(lambda **_: outbox.flush(), weak=False)
         signals.task_prerun.connect(keep_arguments)
         signals.task_failure.connect(store_arguments)
+        self.is_fork_safe = not z4j_celery
         if z4j_celery:
-            fork_safely(app)
-            hide_from_agent(app)
+            try:
+                fork_safely(app)
+                self.is_fork_safe = True
+                hide_from_agent(app)
+            except (AttributeError, ImportError) as error:
+                log.warning("signalbox_celery does not fit this version of Celery or z4j-celery: %s", error)
 
     def info(self, worker: Any) -> dict[str, Any]:
-        return {"signalbox_celery": __version__, "fork_safe": True, "keeps_arguments": True}
+        return {"signalbox_celery": __version__, "fork_safe": self.is_fork_safe, "keeps_arguments": True}
 
 
 @signals.worker_init.connect
@@ -715,8 +738,6 @@ def set_up_worker(sender: Any, **_: object) -> None:
 @signals.beat_init.connect
 def set_up_beat(sender: Any, **_: object) -> None:
     outbox = Outbox(sender.app, f"celerybeat@{socket.gethostname()}")
-    if outbox.driver not in QUEUE_TYPES:
-        return
     reporter, tick = ScheduleReporter(sender.scheduler, outbox), sender.scheduler.tick
 
     def tick_and_report(*args: Any, **kwargs: Any) -> Any:

@@ -18,6 +18,7 @@ from typing import Any
 from celery import Celery, chord, group
 from celery.exceptions import Ignore, Reject
 from celery.schedules import crontab
+from celery.signals import task_retry
 from celery.worker.request import Request
 from kombu import Exchange, Queue
 
@@ -41,7 +42,7 @@ app.conf.update(
     worker_lost_wait=0.1,
     beat_schedule={
         "often": {"task": "plain", "schedule": 1.5, "args": ["succeed"]},
-        "nightly": {"task": "plain", "schedule": crontab(minute="*/15", hour="3,4"), "args": ["succeed"], "kwargs": {"password": "hunter2"}},
+        "nightly": {"task": "plain", "schedule": crontab("*/15", "3,4"), "args": ["succeed"], "kwargs": {"password": "hunter2"}},
     },
 )
 
@@ -60,7 +61,7 @@ def work(self: Any, how: str, *args: Any, **kwargs: Any) -> str:
     given = {"args": repr(args), "kwargs": repr(kwargs), "headers": repr(sorted((request.headers or {}).items())),
              "errbacks": [errback["task"] for errback in request.errbacks or ()]}
     given |= {name: request.delivery_info.get(name) for name in ("routing_key", "priority")}
-    given |= {name: request.get(name) for name in ("timelimit", "retries", "expires", "shadow", "stamps", "argsrepr", "root_id", "reply_to")}
+    given |= {name: request.get(name) for name in ("timelimit", "retries", "expires", "stamps", "argsrepr", "root_id", "reply_to")}
     note(self.name, request.id, given)
     if RAN.with_suffix(".fixed").exists() or (how.endswith(" once") and not is_first_run(request.id)):
         return "done"
@@ -91,6 +92,15 @@ class NotingRequest(Request):
         note("request", self.id + " request")
 
 
+def leave(**_signal: object) -> None:
+    """Makes a solo worker hand the task's next attempt to another."""
+    os.kill(os.getpid(), signal.SIGTERM)
+
+
+if "INTEROP_LEAVES" in os.environ:
+    task_retry.connect(leave)
+
+
 def task(name: str, **options: object) -> Any:
     return app.task(name=name, bind=True, **options)(work)
 
@@ -117,7 +127,7 @@ def send(case: str) -> None:
         arguments = ({"amount": Decimal("5.10")}, datetime(2027, 1, 2, 3, 4, tzinfo=UTC), b"\xff\x00", 1.0)
         options = {"task_id": case, "queue": "orders", "priority": 5, "time_limit": 50, "soft_time_limit": 40, "expires": 3600,
                    "headers": {"tenant": "acme", "trace": {"span": "first"}}} | options
-        return task.s(how, *arguments, order=uuid.UUID(int=7)).set(**options).on_error(errback.s())
+        return task.s(how, *arguments, order=uuid.uuid5(uuid.NAMESPACE_OID, case)).set(**options).on_error(errback.s())
 
     def alone(task: Any, *args: object, **options: object) -> Any:
         return task.s(*args).set(task_id=case, **options)
