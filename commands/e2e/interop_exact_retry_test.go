@@ -90,7 +90,6 @@ func (m *moduleRig) retriesExactly(cases []string) {
 			}
 		}
 	}
-	m.t.Log("each run was given, for example: ", m.executions("exception")[0].Args[0])
 	m.expectNotStored("acme")
 }
 

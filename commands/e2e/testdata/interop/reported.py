@@ -150,7 +150,7 @@ def send(case: str) -> None:
         "shadowed": lambda: alone(plain, "raise", shadow="nightly reports"),
         "hidden": lambda: alone(retrying, "raise", "hunter2", argsrepr="(<hidden>)"),
         "visible": lambda: alone(retrying, "mutate", {"amount": 5}, (1,)),
-        "member": lambda: chord([alone(plain, "raise"), plain.s("succeed")], then),
+        "member": lambda: chord([alone(plain, "raise", case), plain.s("succeed")], then),
         "before member": lambda: chord([alone(plain, "raise") | plain.si("succeed"), plain.s("succeed")], then),
         "before chord": lambda: alone(plain, "raise") | group(plain.si("succeed"), plain.si("succeed")) | then,
         "retried": lambda: alone(retrying, "raise once") | then,
