@@ -14,7 +14,8 @@ import (
 	"signalbox/appliance/kit/clock"
 )
 
-// lookEvery is how often the checkpointer looks at the log while commits happen. Without commits it sleeps.
+// lookEvery is how often the checkpointer looks at the log at most. It looks only after a commit, because on a quiet server waking up
+// costs more than the work.
 const lookEvery = 100 * time.Millisecond
 
 // frameBytes is a page in the log, with its header.
@@ -173,33 +174,50 @@ func (p *checkpointer) sleep() bool {
 // watch looks at the log while commits happen and returns true once it was quiet for IdleAfter, false when the store
 // closes.
 func (p *checkpointer) watch() bool {
-	t := p.clock.NewTimer(lookEvery)
-	defer t.Stop()
-	seen, quiet, done := p.commits.Load(), time.Duration(0), int64(0)
-	for quiet < p.limits.IdleAfter {
+	timer := p.clock.NewTimer(p.limits.IdleAfter)
+	defer timer.Stop()
+	for {
+		seen, lookedAt := p.commits.Load(), p.clock.Elapsed()
+		p.look()
+		timer.Reset(p.limits.IdleAfter)
+		p.asleep.Store(true)
+		isOpen := seen != p.commits.Load() || p.wait(timer.C(), p.wake)
+		p.asleep.Store(false)
+		if !isOpen || seen == p.commits.Load() && p.clock.Elapsed()-lookedAt >= p.limits.IdleAfter {
+			return isOpen
+		}
+		if rest := lookedAt + lookEvery - p.clock.Elapsed(); rest > 0 {
+			if timer.Reset(rest); !p.wait(timer.C(), nil) {
+				return false
+			}
+		}
+	}
+}
+
+// look copies the log if it has filled.
+func (p *checkpointer) look() {
+	if p.size() >= p.limits.CheckpointBytes && p.passive.allows() && p.filled() {
+		before := p.copied
+		_ = p.checkpoint("PASSIVE")
+		// Short readers leave many checkpoints partial, but let each come further than the last.
+		p.passive.after(p.partial && p.copied == before)
+	}
+}
+
+// wait serves requests until one of the channels fires. It returns false when the store closes.
+func (p *checkpointer) wait(timer <-chan time.Time, commit <-chan struct{}) bool {
+	for {
 		select {
-		case <-t.C():
+		case <-timer:
+			return true
+		case <-commit:
+			return true
 		case reply := <-p.requests:
 			reply <- p.empty()
-			continue
 		case <-p.stopping:
 			return false
 		}
-		if n := p.commits.Load(); n == seen {
-			quiet += lookEvery
-		} else {
-			seen, quiet = n, 0
-		}
-		if p.size() >= p.limits.CheckpointBytes && seen != done && p.passive.allows() && p.filled() {
-			done = seen
-			before := p.copied
-			_ = p.checkpoint("PASSIVE")
-			// Short readers leave many checkpoints partial, but let each come further than the last.
-			p.passive.after(p.partial && p.copied == before)
-		}
-		t.Reset(lookEvery)
 	}
-	return true
 }
 
 // filled reports whether the log has passed its size. The file cannot tell, for it keeps its length when the log starts over. A

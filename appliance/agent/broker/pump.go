@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"signalbox/appliance/agent/celeryevent"
@@ -70,8 +71,8 @@ func newPump(c clock.Clock, sub Subscription, stream *task.Stream) *pump {
 
 // run returns the error that ended the subscription, after it has stored what had arrived.
 func (p *pump) run(ctx context.Context) error {
-	arrivals := make(chan arrival, queuedMessages)
-	go p.receive(arrivals)
+	arrivals, urgent := make(chan arrival, queuedMessages), make(chan struct{}, 1)
+	go p.receive(arrivals, urgent)
 	defer func() {
 		p.sub.Close()
 		for range arrivals {
@@ -82,37 +83,59 @@ func (p *pump) run(ctx context.Context) error {
 	timer := p.clock.NewTimer(probeEvery)
 	defer timer.Stop()
 	for {
+		isDue := false
 		select {
 		case <-timer.C():
 			timer.Reset(probeEvery)
+			isDue = true
+		case <-urgent:
+		}
+		for range len(arrivals) {
+			if err := p.take(storing, <-arrivals); err != nil {
+				return err
+			}
+		}
+		switch {
+		case isDue, p.hasFailure && len(arrivals) == 0:
 			if err := p.flush(storing); err != nil {
 				return err
 			}
+		case p.hasFailure:
+			signal(urgent)
+		}
+		if isDue {
 			p.probe()
-		case a := <-arrivals:
-			err := p.take(storing, a)
-			if err == nil && p.hasFailure && len(arrivals) == 0 {
-				err = p.flush(storing)
-			}
-			if err != nil {
-				return err
-			}
 		}
 	}
 }
 
-// receive ends with an arrival that has an error.
-func (p *pump) receive(arrivals chan<- arrival) {
+// receive ends with an arrival that has an error. Routine ones wait for the timer or a full queue, because waking a goroutine for
+// each would cost more than storing it.
+func (p *pump) receive(arrivals chan<- arrival, urgent chan<- struct{}) {
 	defer close(arrivals)
 	for {
 		m, err := p.sub.Next()
 		a := arrival{Message: m, at: p.clock.Now(), err: err}
 		a.parse()
 		arrivals <- a
+		if err != nil || a.Probed || a.hasFailure() || len(arrivals) == cap(arrivals) {
+			signal(urgent)
+		}
 		if err != nil {
 			return
 		}
 	}
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+func (a *arrival) hasFailure() bool {
+	return slices.ContainsFunc(a.events, func(e celeryevent.Event) bool { return e.Type == celeryevent.TaskFailed })
 }
 
 func (p *pump) probe() {
@@ -146,8 +169,8 @@ func (p *pump) add(ctx context.Context, a arrival) error {
 	p.stream.Skip(a.skipped)
 	for _, e := range a.events {
 		p.batch = append(p.batch, task.Heard{Event: e, Arrived: a.at})
-		p.hasFailure = p.hasFailure || e.Type == celeryevent.TaskFailed
 	}
+	p.hasFailure = p.hasFailure || a.hasFailure()
 	p.bytes += a.bytes
 	if len(p.batch) >= maxBatchEvents || p.bytes >= maxBatchBytes {
 		return p.flush(ctx)
