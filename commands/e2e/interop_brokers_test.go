@@ -242,7 +242,7 @@ pdf.enqueue("os.getpid"), pdf.enqueue("os.getpid", depends_on=jobs[0]), pdf.enqu
 	r.awaitQueues("celery", "mail 1 0 0 -")
 	r.consume(custom, "mail")
 	r.awaitQueues("celery", "mail 0 - - -")
-	r.says(cli.ExitOK, "sets unacked_key", "brokers show --engine celery")
+	r.says(cli.ExitOK, "sets unacked_key", "brokers show")
 }
 
 func TestInteropBrokerRabbitMQ(t *testing.T) {
