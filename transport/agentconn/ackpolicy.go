@@ -22,13 +22,15 @@ var stallPauses = [...]time.Duration{0, 0, 2, 16, 128, 600}
 // its acknowledgements, so this goes by what it does. A round lasts from an event batch until none is unacknowledged.
 //
 // A batch that arrives during a round shows that the sender does not wait for each. It may still wait for a whole window. Such a
-// sender stalls: it sends a burst, is silent until the acknowledgements, and sends again right after them.
+// sender stalls: it sends a burst, is silent until the acknowledgements, and sends again right after them. A burst that is
+// smaller than an earlier round has not filled a window, so that silence is chance.
 //
 // Times are ages of the connection. Not safe for concurrent use.
 type ackPolicy struct {
 	delay time.Duration
 
 	unacked            int
+	batches, window    int           // of the latest round, and of the largest
 	first, last, acked time.Duration // of the latest round: its first and last batch, and its end
 	delayed            bool          // the latest round was deferred
 	overlapped         bool          // some round has had several batches
@@ -45,11 +47,13 @@ func (p *ackPolicy) received(now time.Duration) {
 	switch {
 	case p.unacked == 0:
 		p.judgeRound(now)
-		p.first, p.delayed = now, false
+		p.first, p.delayed, p.batches = now, false, 0
 	case !p.overlapped || now-p.first >= p.delay/25: // a mere burst counts once, since a window looks the same
 		p.overlapped, p.trust = true, trustedWait*p.delay
 	}
 	p.unacked++
+	p.batches++
+	p.window = max(p.window, p.unacked)
 	p.last = now
 }
 
@@ -68,7 +72,7 @@ func (p *ackPolicy) judgeRound(now time.Duration) {
 	p.trust -= waited
 	p.nextProbe = p.first + probeSpacing*min(waited, p.delay)
 	brief := (p.acked - p.last) / 4
-	if p.last-p.first >= brief || now-p.acked >= brief {
+	if p.batches < p.window || p.last-p.first >= brief || now-p.acked >= brief {
 		p.stalls = max(p.stalls-1, 0)
 		return
 	}

@@ -38,7 +38,7 @@ func TestWaitingSendersAreHardlyDelayed(t *testing.T) {
 }
 
 func TestSendersThatDoNotWaitShareCommits(t *testing.T) {
-	for _, connections := range []int{1, 4, 20, 50} {
+	for connections, least := range map[int]int{1: 14, 4: 14, 8: 14, 20: 12, 50: 10} {
 		random := rand.New(rand.NewPCG(1, 2))
 		fleet := make([]ackPolicy, connections)
 		var due time.Duration // 0: nothing waits
@@ -67,8 +67,8 @@ func TestSendersThatDoNotWaitShareCommits(t *testing.T) {
 			}
 		}
 		t.Logf("%d connections: %d events in %d commits", connections, events, commits)
-		if events < 8*commits {
-			t.Error("want at least 8 events a commit")
+		if events < least*commits {
+			t.Errorf("%d connections: want at least %d events a commit", connections, least)
 		}
 	}
 }
