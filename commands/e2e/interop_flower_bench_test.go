@@ -41,6 +41,7 @@ func BenchmarkBesideFlower(b *testing.B) {
 
 	for _, phase := range []struct{ perSecond, tasks int }{{5, 300}, {50, 3000}, {500, 96700}} {
 		ours, theirs := usageOf(b, r.server.cmd.Process.Pid), usageOf(b, flower.cmd.Process.Pid)
+		written := writtenBy(b, r.server.cmd.Process.Pid)
 		events := s.run(phase.perSecond, phase.tasks)
 		r.within(10*time.Minute, "both have read all", func() (bool, any) {
 			return r.storedSuccesses() == s.tasks && flowerSuccesses(flowerURL) == s.tasks, nil
@@ -51,6 +52,7 @@ func BenchmarkBesideFlower(b *testing.B) {
 		ourCPU, theirCPU := perEvent(ours, r.server.cmd.Process.Pid), perEvent(theirs, flower.cmd.Process.Pid)
 		b.Logf("%d tasks a second: %.0f µs for each event, Flower %.0f µs", phase.perSecond, ourCPU, theirCPU)
 		b.ReportMetric(ourCPU/theirCPU, fmt.Sprintf("cpu/flower-at-%d/s", phase.perSecond))
+		b.ReportMetric((writtenBy(b, r.server.cmd.Process.Pid)-written)/float64(events), fmt.Sprintf("written_B/event-at-%d/s", phase.perSecond))
 	}
 	ours, theirs := usageOf(b, r.server.cmd.Process.Pid), usageOf(b, flower.cmd.Process.Pid)
 	b.Logf("resident: %d MiB, %d of them private; Flower %d and %d MiB", ours.rss>>20, ours.private>>20, theirs.rss>>20, theirs.private>>20)
