@@ -257,7 +257,10 @@ func (f *fakeServer) commandRoutes(inProject projectRoute) {
 // issue takes a command the way admission does: 404 for an unknown agent, 503 and a kept row for an offline one.
 func (f *fakeServer) issue(w http.ResponseWriter, r *http.Request, p object) {
 	body := readBody(r)
-	agent := find(f.agents, "id", body["agent_id"].(string))
+	agent := f.agents[0]
+	if id, isNamed := body["agent_id"].(string); isNamed {
+		agent = find(f.agents, "id", id)
+	}
 	if agent == nil {
 		f.notFound(w, "agent")
 		return

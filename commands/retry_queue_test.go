@@ -9,9 +9,8 @@ import (
 	"signalbox/commands/cli"
 )
 
-func TestCommandsWarnOfARetryThatMayLeaveItsQueue(t *testing.T) {
+func TestCommandsRefuseARetryThatLeavesItsQueue(t *testing.T) {
 	t.Parallel()
-	const warning = "may be retried on another queue"
 	s := appliancetest.Start(t)
 	m := s.Mint("web")
 	s.Stop()
@@ -23,18 +22,25 @@ func TestCommandsWarnOfARetryThatMayLeaveItsQueue(t *testing.T) {
 	s.Restart()
 	s.CeleryWorker(m, "w@vm")
 
-	for _, c := range []struct{ line, once string }{
-		{"bulk-retries start --name pay --dry-run", "warning: 3 tasks " + warning},
-		{"tasks retry celery:home", ""},
-		{"tasks retry celery:eu1 --yes", "warning: celery:eu1: This task " + warning + ", celery."},
-		{"tasks retry celery:eu2 --yes --json", "This task " + warning + ", celery."},
-		{"bulk-retries start --name pay --yes", "1 task " + warning},
+	s.Mint("spare")
+
+	for _, c := range []struct {
+		line, says string
+		code       int
+	}{
+		{"bulk-retries start --name pay --dry-run", "skipping 3 tasks whose rebuilt retry would run on another queue", 0},
+		{"tasks retry celery:home", "note: the retry is rebuilt", 0},
+		{"tasks retry celery:eu1 --yes", "would run on the queue celery. To run it alone as a new task all the same, add --rebuild", cli.ExitConflict},
+		{"tasks retry celery:eu1 --yes --rebuild", "warning: celery:eu1: This task would be retried on another queue, celery.", 0},
+		{"bulk-retries start --name pay --yes", "add --rebuild", cli.ExitNotFound},
+		{"bulk-retries start --name pay --yes --rebuild", "2 tasks would be retried on another queue", 0},
+		{"queues purge eu --force --yes", "the project has 2 agents: spare (unknown), web (online)", cli.ExitUsage},
 	} {
 		var out, talk bytes.Buffer
 		stdio := cli.Stdio{Out: &out, Err: &talk, Env: []string{"SIGNALBOX_DATA_DIR=" + s.Config.DataDir}}
 		code := Execute(t.Context(), strings.Fields(c.line), stdio, cli.Assets{})
-		if code != 0 || !strings.Contains(talk.String(), c.once) || strings.Count(talk.String(), warning) != min(1, len(c.once)) {
-			t.Errorf("%s: exit code %d, want %q once in\n%s%s", c.line, code, c.once, &out, &talk)
+		if code != c.code || strings.Count(out.String()+talk.String(), c.says) != 1 {
+			t.Errorf("%s: exit code %d, want %q once in\n%s%s", c.line, code, c.says, &out, &talk)
 		}
 	}
 }

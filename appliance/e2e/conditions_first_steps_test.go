@@ -13,41 +13,25 @@ import (
 	"signalbox/transport/sim/agentclient"
 )
 
-// One row for each role. Package rule has the table of which task has which.
-func TestARetriedFirstStepIsNotDone(t *testing.T) {
+// One row for each role.
+func TestARebuiltStepIsNotDone(t *testing.T) {
 	needs.WholeSuite(t)
-	const marked = `Traceback (most recent call last):\n  (later steps did not run)\n  File \"shop.py\", line 1, in reserve\nKeyError`
 	const broken, doubt = "1 retry did not continue a workflow", "1 retry may have left a workflow unfinished"
 	listedAs := map[string]string{broken: "workflow_not_continued", doubt: "workflow_may_be_unfinished"}
-	last := strings.Replace(marked, "later steps did not run", "no steps follow", 1)
-	for _, c := range []struct {
-		name, traceback      string
-		runs                 int
-		runsSend, retrySends bool
-		failureSends         bool   // as it does with link_error
-		before, after        string // the role
-		undone               string
-	}{
-		{name: "marked", traceback: marked, runs: 5, retrySends: true, before: "step", after: "step", undone: broken},
-		{name: "chain", runs: 1, runsSend: true, before: "likely_step", after: "likely_step", undone: doubt},
-		{name: "own body", runs: 1, runsSend: true, retrySends: true, before: "likely_step", after: "standalone"},
-		{name: "error callback", failureSends: true, traceback: last, before: "standalone", after: "standalone"},
-		{name: "usually alone", runs: 5, before: "unknown", after: "unknown"},
+	for _, c := range []struct{ role, parent, steps, undone string }{ // steps: as its worker has reported them
+		{"step", "", "2", broken},
+		{"likely_step", "earlier", "", doubt},
+		{"standalone", "earlier", "0", ""},
+		{"unknown", "", "", ""},
 	} {
-		t.Run(c.name, func(t *testing.T) {
+		t.Run(c.role, func(t *testing.T) {
 			r := newCatchAllRig(t, agentsMayPause)
 			minted := r.Mint("web")
-			web := r.With(minted, retrier)
-			ws := dial(t, web)
-			run := func(id, end, traceback string, sends bool) {
-				received := fmt.Sprintf(`"task_name":"reserve","args":[%q],"kwargs":{}`, id)
-				sendEvent(t, ws, r.event("celery", "task.received", id, "{"+received+"}"))
-				sendEvent(t, ws, r.event("celery", end, id, `{"task_name":"reserve","exception":"KeyError","traceback":"`+traceback+`"}`))
-				if sends {
-					child := fmt.Sprintf(`{"task_name":"ship","parent_task_id":%q,"root_task_id":%[1]q}`, id)
-					sendEvent(t, ws, r.event("celery", "task.received", id+"-ship", child))
-					sendEvent(t, ws, r.event("celery", "task.succeeded", id+"-ship", child))
-				}
+			ws := dial(t, r.With(minted, retrier))
+			run := func(id, end, parent string) {
+				received := fmt.Sprintf(`{"task_name":"reserve","args":[%q],"kwargs":{},"parent_task_id":%q}`, id, parent)
+				sendEvent(t, ws, r.event("celery", "task.received", id, received))
+				sendEvent(t, ws, r.event("celery", end, id, `{"task_name":"reserve","exception":"KeyError"}`))
 			}
 			type counts struct {
 				ID, Caveat string
@@ -55,7 +39,7 @@ func TestARetriedFirstStepIsNotDone(t *testing.T) {
 			}
 			want := func(when, role string, got counts, tasks ...string) {
 				t.Helper()
-				if (got.Steps == 1) != strings.HasSuffix(role, "step") || (got.Caveat == "") != (role == "standalone") {
+				if (got.Steps == 1) != strings.HasSuffix(role, "step") || got.Caveat == "" {
 					t.Errorf("%s: %+v for the role %s", when, got, role)
 				}
 				for _, id := range tasks {
@@ -72,25 +56,25 @@ func TestARetriedFirstStepIsNotDone(t *testing.T) {
 					}
 				}
 			}
-			for i := range c.runs {
-				run(fmt.Sprint("earlier", i), "task.succeeded", "", c.runsSend)
+			run("first", "task.failed", c.parent)
+			if c.steps != "" {
+				r.editDatabase(`INSERT INTO failure_reports SELECT task_no, '', ` + c.steps + `, 0, 1, 'too_large', 0, NULL FROM tasks`)
 			}
-			run("first", "task.failed", c.traceback, c.failureSends)
 			r.pass(time.Minute)
 			r.messages()
 			r.pass(time.Minute)
-			ws = dial(t, web) // an idle connection times out
+			ws = dial(t, r.With(minted, retrier)) // an idle connection times out
 
 			var preview, started, ended counts
 			filter := map[string]any{"task_ids": []string{"first"}}
-			must(t, r.Try("POST", bulkPath, map[string]any{"filter": filter, "dry_run": true}, &preview))
-			want("before", c.before, preview, "first")
-			must(t, r.Try("POST", bulkPath, map[string]any{"filter": filter}, &started))
+			must(t, r.Try("POST", bulkPath, map[string]any{"filter": filter, "dry_run": true, "rebuild": true}, &preview))
+			want("before", c.role, preview, "first")
+			must(t, r.Try("POST", bulkPath, map[string]any{"filter": filter, "rebuild": true}, &started))
 			answer(t, ws, agentwire.TypeCommandResult, command(t, ws).ID, agentclient.ResultPayload(true, `{"new_task_id":"new"}`, ""))
-			run("new", "task.succeeded", "", c.retrySends)
+			run("new", "task.succeeded", "")
 			r.pass(6 * time.Minute)
 			r.Do("GET", bulkPath+"/"+started.ID, nil, http.StatusOK, &ended)
-			want("after", c.after, ended, "first", "new")
+			want("after", c.role, ended, "first")
 
 			wantListed := func(as string) {
 				t.Helper()
@@ -111,8 +95,8 @@ func TestARetriedFirstStepIsNotDone(t *testing.T) {
 			if c.undone != "" {
 				title += "; " + c.undone
 			}
-			hasAdvice, hasNote := strings.Contains(messages, "from your application"), strings.Contains(messages, "runs the task alone")
-			if !strings.Contains(messages, title) || hasAdvice != (c.undone != "") || hasNote != (c.after == "unknown") {
+			hasAdvice, hasNote := strings.Contains(messages, "from your application"), strings.Contains(messages, "the retry is rebuilt")
+			if !strings.Contains(messages, title) || hasAdvice != (c.undone != "") || hasNote == hasAdvice {
 				t.Errorf("the messages are %s", messages)
 			}
 			if strings.Contains(messages, "`signalbox tasks settle TASK --project default`") != (c.undone != "") {
@@ -172,7 +156,7 @@ func TestARetriedLostStepIsNoAllClear(t *testing.T) {
 			sendEvent(t, ws, r.event("celery", "task.succeeded", "new", `{"task_name":"export"}`))
 			r.passInSteps(10, time.Minute)
 
-			const open = "lost tasks were retried; 1 retry did not continue a workflow"
+			const open = "lost tasks were retried; 1 retry may have left a workflow unfinished"
 			isStep := c.parent != ""
 			closed := r.messages()[1]
 			if strings.HasPrefix(closed, "Closed: "+open) != isStep || strings.Contains(closed, "--undone") != isStep {

@@ -291,7 +291,7 @@ func TestAGroupHasNotRecoveredWhileWorkIsUndone(t *testing.T) {
 	must(t, r.Try("POST", bulkPath, map[string]any{"filter": map[string]any{"task_ids": []string{"step"}}}, nil))
 	answer(t, ws, agentwire.TypeCommandResult, command(t, ws).ID, agentclient.ResultPayload(true, `{"new_task_id":"new"}`, ""))
 	run("new", "task.succeeded", 1, "")
-	wantTitle("1 task is not done, 1 retry did not continue a workflow, 1 task seems to have been sent again")
+	wantTitle("1 task is not done, 1 retry may have left a workflow unfinished, 1 task seems to have been sent again")
 
 	r.Issue(minted, "cancel-task", cancelFields("step"))
 	wantTitle("1 task is not done, 1 task seems to have been sent again")

@@ -234,8 +234,9 @@ func TestCancellingTheListedFailureSettlesItsWorkflow(t *testing.T) {
 	minted := r.Mint("web")
 	ws := dial(t, r.With(minted, retrier))
 	run := func(id, end string) {
-		sendEvent(t, ws, r.event("celery", "task.received", id, `{"task_name":"pay","args":[],"kwargs":{}}`))
-		sendEvent(t, ws, r.event("celery", end, id, `{"task_name":"pay","exception":"KeyError","traceback":"[REDACTED]"}`))
+		parent := map[string]string{"a": "first"}[id]
+		sendEvent(t, ws, r.event("celery", "task.received", id, `{"task_name":"pay","args":[],"kwargs":{},"parent_task_id":"`+parent+`"}`))
+		sendEvent(t, ws, r.event("celery", end, id, `{"task_name":"pay","exception":"KeyError"}`))
 	}
 	run("a", "task.failed")
 	for _, retry := range [][2]string{{"a", "task.failed"}, {"a2", "task.succeeded"}} {

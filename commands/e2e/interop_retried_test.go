@@ -56,7 +56,7 @@ func TestInteropPausedWorkerCausesNoSecondRetry(t *testing.T) {
 		var out strings.Builder
 		code := commands.Execute(t.Context(), []string{"tasks", "retry", task.ID, "--agent", agentName, "--wait", "--data-dir", r.server.dir},
 			cli.Stdio{Out: &out, Err: &out, Env: []string{}}, cli.Assets{})
-		if code != cli.ExitOK || !strings.Contains(out.String(), "completed") || strings.Count(out.String(), "runs the task alone") != 1 {
+		if code != cli.ExitOK || !strings.Contains(out.String(), "completed") || strings.Count(out.String(), "the retry is rebuilt") != 1 {
 			t.Fatalf("want a completed retry with one caveat, got exit code %d: %s", code, &out)
 		}
 	}

@@ -40,8 +40,9 @@ func TestInteropARetryKeepsWhatTheSenderAskedFor(t *testing.T) {
 		return runs["charged 2000"] == 2, runs
 	})
 
-	r.awaitOutput("1 task would run after the `expires` time", "bulk-retries start --dry-run --name app.once")
-	r.mentions("This task would run after the `expires` time", "tasks retry "+offer.ID)
+	r.awaitOutput("1 task whose `expires` time has passed", "bulk-retries start --dry-run --name app.once")
+	r.says(cli.ExitConflict, "`expires` time", "tasks retry %s", offer.ID)
+	r.mentions("This task would run after the `expires` time", "tasks retry --rebuild "+offer.ID)
 
 	r.awaitOutput("hidden", "tasks show "+login.ID)
 	r.says(cli.ExitOK, "completed", "tasks retry %s --again --wait", login.ID)

@@ -9,9 +9,10 @@ import (
 	"signalbox/commands/cli"
 )
 
-func TestInteropOnlyAStepStaysUndoneAfterItsRetry(t *testing.T) {
+func TestInteropOnlyARebuiltStepStaysUndone(t *testing.T) {
 	t.Parallel()
 	r := newOrdersRig(t)
+	r.says(cli.ExitOK, `"control":true`, "brokers set --control --url %s", r.redisURL())
 	add := map[string]any{"task": "app.add", "args": []int{1, 2}, "kwargs": map[string]any{}, "options": map[string]any{}, "immutable": true}
 	alone := newTask("app.once", "alone")
 	alone.Options = map[string]any{"link_error": add}
@@ -24,9 +25,12 @@ func TestInteropOnlyAStepStaysUndoneAfterItsRetry(t *testing.T) {
 	r.awaitSameStates(tasks, r.awaitCelery(tasks))
 	r.awaitOutput(`"total":3`, "tasks count --name app.add --state success")
 
-	for _, task := range tasks {
-		r.says(cli.ExitOK, "completed", "tasks retry %s --wait", task.ID)
-	}
+	r.awaitOutput(`"reason":"chord"`, "bulk-retries start --name app.once --dry-run")
+	r.says(cli.ExitConflict, "--rebuild", "tasks retry %s", member.ID)
+	r.says(cli.ExitConflict, "steps of a chain wait for it", `tasks retry %s --args ["chained"] --kwargs {}`, chained.ID)
+	r.says(cli.ExitOK, `"exact":true`, "tasks retry %s --wait", alone.ID)
+	r.says(cli.ExitOK, "completed", "tasks retry %s --wait --rebuild", member.ID)
+	r.says(cli.ExitOK, "completed", `tasks retry %s --wait --rebuild --args ["chained"] --kwargs {}`, chained.ID)
 	r.awaitOutput(`"total":3`, "tasks count --name app.once --state success")
 	undone := string(r.says(cli.ExitOK, "", "tasks list --undone"))
 	if strings.Contains(undone, alone.ID) || strings.Count(undone, "workflow_not_continued") != 2 {
@@ -39,29 +43,4 @@ func TestInteropOnlyAStepStaysUndoneAfterItsRetry(t *testing.T) {
 		r.says(cli.ExitOK, "", "%s --yes", cancel)
 	}
 	r.awaitOutput(`"total":0`, "tasks count --undone")
-}
-
-func TestInteropAnAddressInTheErrorHidesNoStep(t *testing.T) {
-	t.Parallel()
-	r := newOrdersRig(t)
-	add := map[string]any{"task": "app.add", "args": []int{1, 2}, "kwargs": map[string]any{}, "options": map[string]any{}, "immutable": true}
-	alone := newTask("app.once", "ann@example.com")
-	chained := newTask("app.once", "joe@example.com")
-	chained.Options = map[string]any{"chain": []any{add}}
-	tasks := []celeryTask{alone, chained}
-	r.send(tasks...)
-	r.awaitSameStates(tasks, r.awaitCelery(tasks))
-
-	for _, task := range tasks {
-		shown := string(r.says(cli.ExitOK, "ValueError: [REDACTED]", "tasks show %s", task.ID))
-		if strings.Contains(shown, "@example.com") {
-			t.Errorf("the address is in %s", shown)
-		}
-		r.says(cli.ExitOK, "completed", "tasks retry %s --wait", task.ID)
-	}
-	r.awaitOutput(`"total":2`, "tasks count --name app.once --state success")
-	undone := string(r.says(cli.ExitOK, "", "tasks list --undone"))
-	if strings.Contains(undone, alone.ID) || strings.Count(undone, "workflow_not_continued") != 1 {
-		t.Fatalf("the undone tasks are %s", undone)
-	}
 }

@@ -2,9 +2,9 @@ package console_test
 
 import "testing"
 
-func TestDialogsAndCardsWarnOfARetryThatMayLeaveItsQueue(t *testing.T) {
+func TestDialogsAndCardsRefuseARetryThatLeavesItsQueue(t *testing.T) {
 	t.Parallel()
-	const warning = "may be retried on another queue"
+	const warning = "would be retried on another queue"
 	r := newProposalRig(t)
 	for id, queue := range map[string]string{"first": "eu", "eu1": "eu", "eu2": "eu", "home": "celery"} {
 		r.report("received", "celery:"+id, map[string]any{"task_name": "pay", "queue": queue, "args": []string{id}, "kwargs": map[string]any{}})
@@ -14,16 +14,28 @@ func TestDialogsAndCardsWarnOfARetryThatMayLeaveItsQueue(t *testing.T) {
 	r.answer("retry_task", "again", "")
 	r.report("received", "celery:again", map[string]any{"task_name": "pay", "queue": "celery"})
 
-	r.get(tasksAt+"/celery/eu1/retry").shows("This task "+warning+", celery.", "task_routes").lacks("`task_routes`")
 	r.get(tasksAt + "/celery/home/retry").lacks(warning)
-	r.get("/p/default/bulk-retries/new?name=pay&state=failure").shows("2 tasks " + warning).lacks("`task_routes`")
-
-	r.propose("retry", "home")
-	r.olga.get(r.room).lacks(warning)
-	r.propose("retry", "eu1")
-	r.olga.get(r.room).shows("1 task "+warning, "task_routes")
-	r.roomSays("1 task " + warning)
+	r.get("/p/default/bulk-retries/new?name=pay&state=failure").shows("Retry 1 task?", "Skipping 2 tasks whose rebuilt retry would run on another queue")
 	r.propose("bulk_retry", "", "task_ids", []string{"eu1", "eu2", "home"})
-	r.olga.get(r.room).shows("2 tasks " + warning)
-	r.roomSays("2 tasks " + warning)
+	r.olga.get(r.room).shows("retry 1 task", "2 tasks whose rebuilt retry would run on another queue")
+
+	dialog := r.get(tasksAt+"/celery/eu1/retry").shows("This task "+warning+", celery.", "task_routes").lacks("`task_routes`")
+	r.post(dialog.path, "override_args", `["eu1"]`, "override_kwargs", "{}").shows("tick this to run it anyway")
+	r.has(1, `commands WHERE action = 'retry_task'`)
+	r.confirm(dialog)
+	r.answer(`"task_id":"eu1"`, "eu1-again", "")
+}
+
+func TestAnExactRetryInTheConsoleNeedsNoAgent(t *testing.T) {
+	t.Parallel()
+	r := newProposalRig(t)
+	broker := r.s.ListenToCelery().Control()
+	broker.Report(broker.FailureReport("web@vm", "by-hand", nil), broker.FailureReport("web@vm", "proposed", nil))
+	r.confirm(r.get(tasksAt+"/celery/by-hand/retry").shows("This is an exact retry").lacks("Keyword arguments", "rebuilt"))
+	r.olga.post(r.propose("retry", "proposed") + "/approve").lacks("rebuilt")
+	r.s.Eventually("both are sent", func() bool { return r.s.Count(`SELECT count(*) FROM commands WHERE status = 'completed'`) == 2 })
+	r.get(tasksAt+"/celery/by-hand").shows("The same message was queued again.").lacks("hunter2", "rebuilt")
+	if sent := broker.Pushed(); len(sent) != 2 {
+		t.Errorf("sent: %v", sent)
+	}
 }

@@ -45,12 +45,12 @@ func TestReplacementsDoNotPutOffThePush(t *testing.T) {
 func TestAnApprovalSkipsWhatWasRetriedMeanwhile(t *testing.T) {
 	t.Parallel()
 	r := newProposalRig(t)
+	r.report("sent", "celery:step", map[string]any{"task_name": "mail.send", "parent_task_id": "first"})
 	for _, id := range []string{"done", "doubtful", "running", "step", "plain"} {
 		r.fail("celery:"+id, "mail.send", id)
 	}
-	r.report("received", "celery:child", map[string]any{"task_name": "log", "parent_task_id": "step", "root_task_id": "step"})
 	all := r.propose("bulk_retry", r.idOf("failure_groups"))
-	r.olga.get(r.room).shows("1 task may be the first step of a workflow")
+	r.olga.get(r.room).shows("1 task may be a step of a workflow")
 	r.olga.post(r.propose("retry", "done") + "/approve").shows()
 	r.answer(`"task_id":"done"`, "done2", "")
 	r.report("succeeded", "celery:done2", map[string]any{})
@@ -69,7 +69,7 @@ func TestAnApprovalSkipsWhatWasRetriedMeanwhile(t *testing.T) {
 		r.answer(`"task_id":"`+id+`"`, id+"2", "")
 		r.report("succeeded", "celery:"+id+"2", map[string]any{})
 	}
-	r.roomSays("done. Of 2 tasks: 2 succeeded. 1 task may be the first step of a workflow")
+	r.roomSays("done. Of 2 tasks: 2 succeeded. 1 task may be a step of a workflow")
 	r.has(5, `commands WHERE action = 'retry_task'`)
 }
 

@@ -43,7 +43,7 @@ func TestCeleryTasksSayWhatTheyAre(t *testing.T) {
 	t.Parallel()
 	r := newTaskRig(t)
 	r.reportCelery()
-	const at, short, long = tasksAt + "/celery/", "runs the task alone", "runs that step alone"
+	const at, short, long = tasksAt + "/celery/", "The retry is rebuilt", "A rebuilt retry runs it alone"
 	r.get(tasksAt).shows("WorkerLostError: Worker exited prematurely", "shop.missing").lacks("ExceptionWithTraceback")
 	r.get("/p/default/failures").shows("shop.killed · WorkerLostError", "shop.slow · TimeLimitExceeded", "shop.missing · NotRegistered",
 		"shop.fanout · KeyError", "shop.fanout · TimeoutError", "shop.fanout · ExceptionGroup").lacks("ExceptionWithTraceback")
@@ -63,8 +63,8 @@ func TestCeleryTasksSayWhatTheyAre(t *testing.T) {
 	r.get(at+"chain2").shows("shop.step success", "392 ms", "shop.charge this task failure 698 ms 40 ms").lacks(long)
 	r.get(at + "mail/retry").shows(short)
 	r.get("/p/default/bulk-retries/new?name=shop.mail").shows(short)
-	r.get("/p/default/bulk-retries/new?state=failure").shows("1 task is a step", long)
-	r.get(at + "chain1/retry").shows(long)
+	r.get("/p/default/bulk-retries/new?state=failure").shows("1 task may be a step", long)
+	r.get(at + "chain1/retry").shows(short)
 	r.confirm(r.get(at + "chain2/retry").shows(long))
 	r.answer("chain2", "again", "")
 	r.report("succeeded", "celery:again", map[string]any{"task_name": "shop.charge"})

@@ -54,7 +54,7 @@ func refuseRebuiltInBulk(tx store.Reader, cmd Command) error {
 		}
 		if terms.Method(tx.Now(), task.RetryWish{}) != (task.RetryMethod{}) {
 			return fault.New(fault.Conflict, "the agent would rebuild celery:%s, which would differ from its original: "+
-				"use `signalbox bulk-retries start` (API: bulk-retry-requests) instead", t.TaskID).With("error", RetryRefused)
+				"use `signalbox bulk-retries start --engine celery` (API: bulk-retry-requests) instead", t.TaskID).With("error", RetryRefused)
 		}
 	}
 	return nil

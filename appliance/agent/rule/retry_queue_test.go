@@ -20,7 +20,7 @@ func (r *rig) succeedOn(queue, id string) {
 func (r *rig) retryWent(from, to string) {
 	id := from + "-to-" + to
 	r.failOn(from, id)
-	testkit.Must(r.commands.Issue(r.t.Context(), admin, command.IssueRequest{ProjectNo: r.project.No, Action: "retry_task",
+	testkit.Must(r.o.Commands.Issue(r.t.Context(), admin, command.IssueRequest{ProjectNo: r.project.No, Action: "retry_task",
 		Payload: []byte(`{"engine":"celery","rebuild":true,"task_id":"` + id + `"}`)}))
 	r.answer(r.claim(1)[0], id+"-again")
 	r.succeedOn(to, id+"-again")
@@ -46,7 +46,6 @@ func TestARebuiltRetryThatIsKnownToLeaveItsQueue(t *testing.T) {
 			r.rule("backoff", "1m", "channels", []string{"ops"})
 			r.failOn(c.queue, "t")
 			r.expectSays(testkit.Must(r.requestBulk(`,"dry_run":true`)).Plan.Skipped.String(), "another queue", !c.isTaken)
-			r.expectSays(fmt.Sprint(testkit.Must(r.DryRun(t.Context(), admin, r.project, change())).Notes), "another queue", !c.isTaken)
 			r.pass(0)
 			r.pass(time.Minute)
 			if c.isTaken {
@@ -54,6 +53,7 @@ func TestARebuiltRetryThatIsKnownToLeaveItsQueue(t *testing.T) {
 				return
 			}
 			r.claim(0)
+			r.expectSays(fmt.Sprint(testkit.Must(r.DryRun(t.Context(), admin, r.project, change())).Notes), "another queue", true)
 			r.expectSays(fmt.Sprint(r.runs()), "would run on the queue celery", true)
 			r.expectTold("automation rule r has stopped trying for pay")
 		})
