@@ -32,7 +32,7 @@ func (r *rig) wantOutcomes(b bulkretry.BulkRetry, want string) {
 	}
 }
 
-func TestOutcomesFollowLaterRetries(t *testing.T) {
+func TestOutcomesAreThoseOfItsOwnRetries(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	r.fail(taskIDs(8)...)
@@ -63,7 +63,10 @@ func TestOutcomesFollowLaterRetries(t *testing.T) {
 	r.reports(task.Success, "t-2++")
 	r.reports(task.Failure, "t-3++")
 	r.clock.Advance(25 * time.Hour) // nothing has reported t-7+
-	r.wantOutcomes(first, "2 succeeded, 1 failed again, 1 still running, 2 unknown, 1 revoked, 1 not retried")
+	r.wantOutcomes(first, "1 succeeded, 2 failed again, 1 still running, 2 unknown, 1 revoked, 1 not retried")
+	if got := r.get(first).RetriedLater.String(); got != "2 failed again" {
+		t.Errorf("retried later: %q", got)
+	}
 
 	r.start(again)
 	r.queue()

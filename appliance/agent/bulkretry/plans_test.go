@@ -37,8 +37,10 @@ func TestPlansOfBulkRetries(t *testing.T) {
 		"tasks that wait":       {bulkRowsQuery(Waiting), []string{"t USING INDEX bulk_retry_tasks_open (bulk_retry_no=? AND status=? AND position>?)"}},
 		"tasks that failed":     {bulkRowsQuery(Failed), []string{"t USING INDEX", "(bulk_retry_no=? AND position>?)"}},
 		"the task of a child":   {sqlBulkTaskOf, []string{"t USING INDEX", "(command_no=?)"}},
-		"removal":               {sqlBulkRemoveTasks, []string{"b USING INTEGER PRIMARY KEY", "(bulk_retry_no=?)"}},
-		"close":                 {sqlBulkCloseTasks, []string{"bulk_retry_tasks_open (bulk_retry_no=? AND status=?)"}},
+		"tasks that later retries have taken up": {sqlOvertaken, []string{"(bulk_retry_no=? AND position>? AND position<?)",
+			"w USING INDEX bulk_retry_tasks_of_task (task_id=?)", "z USING PRIMARY KEY (project_no=? AND engine=? AND task_id=?"}},
+		"removal": {sqlBulkRemoveTasks, []string{"b USING INTEGER PRIMARY KEY", "(bulk_retry_no=?)"}},
+		"close":   {sqlBulkCloseTasks, []string{"bulk_retry_tasks_open (bulk_retry_no=? AND status=?)"}},
 	} {
 		steps := storetest.Plan(t, db, c.query)
 		plan := strings.Join(steps, "; ")
