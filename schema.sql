@@ -468,7 +468,7 @@ CREATE TABLE task_retries (
   task_name        TEXT,                    -- with task_queue, of a named task whose retry has made a new one
   task_queue       TEXT,
   is_exact         INTEGER NOT NULL DEFAULT 0, -- the server sends the task's own message, so the task keeps its id
-  end_state        TEXT,                    -- of the run that an exact retry has led to
+  end_state        TEXT,                    -- of the run that an exact retry has led to; 'started' while that has no end
   task_state       TEXT,                    -- when the retry began, which a run under the same id overwrites
   PRIMARY KEY (project_no, engine, task_id, command_no)
 ) STRICT, WITHOUT ROWID;

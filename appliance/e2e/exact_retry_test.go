@@ -137,6 +137,36 @@ func TestAnExactRetrySendsTheFailedMessageOnceForEachFailure(t *testing.T) {
 	}
 }
 
+func TestAnExactRetryIsWatchedWhileItRuns(t *testing.T) {
+	r := newExactRig(t)
+	r.fail("a", nil)
+	r.retry("a", "")
+	r.Clock.Advance(2 * time.Second)
+	r.broker.Publish("web@vm", "task-received", map[string]any{"uuid": "a", "name": "tasks.mail"})
+	r.broker.Publish("web@vm", "task-started", map[string]any{"uuid": "a"})
+	await := func(state string) {
+		t.Helper()
+		r.Eventually("the task is "+state, func() bool {
+			r.Clock.Advance(5 * time.Second)
+			return strings.Contains(askProject(t, r.Server, http.StatusOK, "GET", "/tasks?state="+state, ""), `"task_id":"a"`)
+		})
+	}
+	r.broker.Publish("web@vm", "worker-heartbeat", map[string]any{"freq": 2, "active": 1})
+	await("started")
+	r.expect("a", "started", 2, 1)
+	expectText(t, r.askRetry(http.StatusConflict, "a", ""), `"retry_state":"unfinished"`)
+
+	await("all_lost") // its worker has fallen silent
+	if !r.isUndone("a") {
+		t.Error("a lost retry counts as done")
+	}
+	r.retry("a", "")
+	r.run("a", "task-succeeded")
+	if r.expect("a", "success", 3, 2); *r.related("a").Retries[1].NewTaskState != "started" {
+		t.Errorf("the lost retry has become %s", *r.related("a").Retries[1].NewTaskState)
+	}
+}
+
 func TestAFailureCountsOnceWhicheverOfItsReportsArrive(t *testing.T) {
 	r := newExactRig(t)
 	r.Stop()

@@ -20,7 +20,7 @@ func TestDialogsAndCardsRefuseARetryThatLeavesItsQueue(t *testing.T) {
 	r.olga.get(r.room).shows("retry 1 task", "2 tasks whose rebuilt retry would run on another queue")
 
 	dialog := r.get(tasksAt+"/celery/eu1/retry").shows("This task "+warning+", celery.", "task_routes").lacks("`task_routes`")
-	r.post(dialog.path, "override_args", `["eu1"]`, "override_kwargs", "{}").shows("tick this to run it anyway")
+	r.post(dialog.path, "override_args", `["eu1"]`, "override_kwargs", "{}").is(422, "tick this to run it anyway")
 	r.has(1, `commands WHERE action = 'retry_task'`)
 	r.confirm(dialog)
 	r.answer(`"task_id":"eu1"`, "eu1-again", "")

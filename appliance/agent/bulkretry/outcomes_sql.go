@@ -25,7 +25,8 @@ OR EXISTS (SELECT 1 FROM bulk_retry_tasks w WHERE w.task_id = coalesce(x.new_tas
 	AND +w.status = 'waiting' AND w.bulk_retry_no > ?1))`
 
 var outcomeOfEnd = map[string]task.Outcome{task.Success: task.OutcomeSucceeded, task.Failure: task.OutcomeFailedAgain,
-	task.Revoked: task.OutcomeRevoked, "unknown": task.OutcomeUnknown, "not_retried": task.OutcomeNotRetried}
+	task.Revoked: task.OutcomeRevoked, task.Started: task.OutcomeUnknown, "unknown": task.OutcomeUnknown,
+	"not_retried": task.OutcomeNotRetried}
 
 // selectOvertaken returns, by task id, what the bulk retry itself has achieved for those of its tasks in a range of positions that
 // a later retry has taken up. It leaves out a retry that has not ended.

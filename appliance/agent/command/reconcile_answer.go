@@ -17,7 +17,7 @@ type AskedTask struct {
 	State     string
 	StartedAt time.Time // zero: no start is known
 	HeardAt   time.Time // when it last changed
-	Retried   bool      // its engine has retried it under the same id
+	Retried   bool      // it was retried under the same id
 	Wait      ReconcileWait
 }
 

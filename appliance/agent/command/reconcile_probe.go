@@ -81,8 +81,9 @@ func (c *Commands) probeEnded(tx *store.Tx, probe Command) error {
 	if probe.BackendState() == task.Success {
 		return c.cancelRetry(tx, retryNo)
 	}
-	tx.Hint(func() { c.hub.Wake(agent.AgentKey(probe.AgentNo)) })
-	return nil
+	retry, err := ByNo(tx, retryNo) // the server sends an exact one, but cannot ask the backend
+	tx.Hint(func() { c.hub.Wake(agent.AgentKey(retry.AgentNo)) })
+	return err
 }
 
 func (c *Commands) cancelRetry(tx *store.Tx, no int64) error {

@@ -76,7 +76,8 @@ func retryBehind(tx store.Reader, probe Command) (no int64, err error) {
 func askedTask(tx store.Reader, projectNo int64, engine, taskID string) (t AskedTask, err error) {
 	err = tx.QueryRow(`SELECT task_no, state, started_at, updated_at, reconcile_run, reconcile_answers, reconcile_next_at,
 		retry_count > 0 OR state = 'retry' OR EXISTS (SELECT 1 FROM events e WHERE e.task_no = tasks.task_no AND e.kind = 'task.retried')
-		FROM tasks WHERE project_no = ? AND engine = ? AND task_id = ?`, projectNo, engine, taskID).
+		OR EXISTS (SELECT 1 FROM task_retries WHERE project_no = ?1 AND engine = ?2 AND task_id = ?3 AND is_exact)
+		FROM tasks WHERE project_no = ?1 AND engine = ?2 AND task_id = ?3`, projectNo, engine, taskID).
 		Scan(&t.No, &t.State, &t.StartedAt, &t.HeardAt, &t.Wait.Run, &t.Wait.Answers, &t.Wait.Until, &t.Retried)
 	return t, err
 }

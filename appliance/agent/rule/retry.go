@@ -311,8 +311,12 @@ func (t turn) judgeRetry(cmd command.Command) error {
 	what := fmt.Sprintf("retry %d of %d", run.step, t.rule.Times)
 	switch {
 	case cmd.ByServer:
-		if made.state, err = task.EndOfExactRetry(t.tx, cmd.No); err != nil {
+		end, err := task.EndOfExactRetry(t.tx, cmd.No)
+		if err != nil {
 			return err
+		}
+		if end != task.Started {
+			made.state, made.isLost = end, false
 		}
 	case id != run.Target:
 		what += ", task " + id + ","
@@ -330,7 +334,7 @@ func (t turn) judgeRetry(cmd command.Command) error {
 		return t.reportDeviation(what+" went to "+move.String(), task.KeepQueueAdvice)
 	}
 	failed := " failed"
-	if id != run.Target && made.isLost { // a task that kills its worker must reach the circuit breaker
+	if (id != run.Target || cmd.ByServer) && made.isLost { // a task that kills its worker must reach the circuit breaker
 		made.state, failed = task.Failure, " was lost"
 	}
 	switch age := t.tx.Now().Sub(run.ActedAt); {

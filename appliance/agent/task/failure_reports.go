@@ -99,21 +99,46 @@ func (row *taskRow) describe(report *FailureReport) {
 	row.set |= set
 }
 
-// keepReports keeps for each task only the report of its latest failure, and ends the exact retry that a new end belongs to.
-func (w *ingest) keepReports(row *taskRow) error {
-	for _, ev := range row.events {
-		if ev.verdict.ended && ev.sighting.kind.terminal() && Terminal(row.stored.State) && hasCopies(ev.Engine) {
-			if err := endRun(w.tx, row.task.No, ev); err != nil {
-				return err
-			}
+// keepReports keeps for each task only the report of its latest failure.
+func (w *ingest) keepReports(row *taskRow) (err error) {
+	for i := 0; err == nil && i < len(row.events); i++ {
+		ev := row.events[i]
+		if ev.verdict.ended && ev.Kind == kindFailed && row.hasEndedBefore() { // It may be other work under the same id.
+			err = deleteFailureReport(w.tx, row.task.No)
 		}
-		if ev.report != nil && ev.verdict.isLatest {
-			if err := putFailureReport(w.tx, row.task.No, ev.report); err != nil {
-				return err
-			}
+		if err == nil && ev.verdict.isLatest {
+			err = putFailureReport(w.tx, row.task.No, ev.report)
+		}
+	}
+	return err
+}
+
+// followExactRetry passes a further run of a failed task on to the exact retry that has caused it. While that run lasts, the task counts
+// as started, so that it is watched and can be cancelled like any other.
+func (w *ingest) followExactRetry(row *taskRow) error {
+	t := &row.task
+	for _, ev := range row.events {
+		starts := ev.fromStream && ev.Kind == kindStarted && t.State == Failure && t.FinishedAt != nil && ev.at.After(*t.FinishedAt)
+		if ends := ev.verdict.ended && ev.sighting.kind.terminal() && row.hasEndedBefore(); !starts && !ends {
+			continue
+		}
+		found, err := setExactRun(w.tx, ev)
+		if err == nil && found && starts {
+			t.State, t.FinishedAt = Started, nil
+			_, err = updateTask(w.tx, t, FieldState|FieldFinished, nil)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// hasEndedBefore reports whether the latest end of a Celery task is not its first.
+func (row *taskRow) hasEndedBefore() bool {
+	h := row.history()
+	last := h.last(func(s *step) bool { return s.kind.terminal() })
+	return hasCopies(row.task.Engine) && (h.horizon != 0 || h.last(func(s *step) bool { return s.kind.terminal() && s != last }) != nil)
 }
 
 // DropDoneMessages deletes the messages of the tasks whose retry has succeeded, and returns how many.

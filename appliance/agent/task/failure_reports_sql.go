@@ -18,19 +18,22 @@ SELECT task_no, ?, ?, ?, ?, ?, EXISTS (SELECT 1 FROM task_retries x WHERE `+sqlR
 	return err
 }
 
-// endRun follows a further end of a Celery task that had ended. A new failure may be that of other work under the same id, so the old
-// message must not stand for it.
-func endRun(tx *store.Tx, taskNo int64, end *ingestEvent) error {
-	_, err := tx.Exec(`UPDATE task_retries SET end_state = ?, state = 'retried', new_task_id = task_id
-WHERE project_no = ? AND engine = ? AND task_id = ? AND is_exact AND end_state IS NULL AND state IN ('in_progress', 'retried', 'unconfirmed') AND NOT EXISTS (SELECT 1 FROM commands c
-WHERE c.command_no = task_retries.command_no AND c.dispatched_at IS NULL)`, taskStateOf(end.Kind), end.ProjectNo, end.Engine, end.TaskID)
-	if err == nil && end.Kind == kindFailed {
-		_, err = tx.Exec(`DELETE FROM failure_reports WHERE task_no = ?`, taskNo)
-	}
+// setExactRun records how far the run of the task's latest exact retry has come, unless that has ended or was never sent.
+func setExactRun(tx *store.Tx, ev *ingestEvent) (found bool, err error) {
+	res, err := tx.Exec(`UPDATE task_retries SET end_state = ?4, state = 'retried', new_task_id = task_id
+WHERE project_no = ?1 AND engine = ?2 AND task_id = ?3 AND coalesce(end_state, 'started') = 'started' AND command_no = (SELECT max(x.command_no)
+FROM task_retries x WHERE x.project_no = ?1 AND x.engine = ?2 AND x.task_id = ?3 AND x.is_exact AND x.state IN ('in_progress', 'retried', 'unconfirmed')
+AND NOT EXISTS (SELECT 1 FROM commands c WHERE c.command_no = x.command_no AND c.dispatched_at IS NULL))`,
+		ev.ProjectNo, ev.Engine, ev.TaskID, taskStateOf(ev.Kind))
+	return res.RowsAffected() > 0, err
+}
+
+func deleteFailureReport(tx *store.Tx, taskNo int64) error {
+	_, err := tx.Exec(`DELETE FROM failure_reports WHERE task_no = ?`, taskNo)
 	return err
 }
 
-// EndOfExactRetry is the state in which the run of a command's exact retry has ended; "" while it has not.
+// EndOfExactRetry is the state in which the run of a command's exact retry has ended; Started while it has no end, and "" before that.
 func EndOfExactRetry(tx store.Reader, commandNo int64) (state string, err error) {
 	err = tx.QueryRow(`SELECT coalesce(max(end_state), '') FROM task_retries WHERE command_no = ?`, commandNo).Scan(&state)
 	return state, err

@@ -184,7 +184,7 @@ func (w *ingest) flushTasks() error {
 		return err
 	}
 	for _, row := range w.order {
-		if err := w.keepReports(row); err != nil {
+		if err := cmp.Or(w.keepReports(row), w.followExactRetry(row)); err != nil {
 			return err
 		}
 	}
