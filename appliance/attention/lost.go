@@ -71,6 +71,9 @@ func (v survey) listLostSteps() error {
 	return nil
 }
 
+// eventsInFlight is how long the receipt of a task that has just left its queue may take to be stored.
+const eventsInFlight = 15 * time.Second
+
 const listUndone = "signalbox tasks list --undone"
 
 // missing makes one line of the project's tasks in a state. One that nobody retries stays so, and is listed for a day.
@@ -109,7 +112,7 @@ func (v survey) missing(state string, row *condition.Condition) error {
 			break
 		}
 		c.Detail += ". What happened is unknown: the broker may have lost them, a worker dropped them, or they ran in a gap of Celery's events"
-		c.stage, c.stageGrows, c.delay, isCase = stageAt(loss), true, v.src.OfflineGrace, true
+		c.stage, c.stageGrows, c.delay, isCase = stageAt(loss), true, eventsInFlight, true
 		c.causes = []notify.CaseID{v.brokerCase(broker.Celery), v.refusalCase(broker.Celery)}
 	default:
 		c.Title = human.Plural(s.Tasks, "task was", "tasks were") + " " + task.LossLabel(state)

@@ -140,7 +140,7 @@ func TestARetriedLostStepIsNoAllClear(t *testing.T) {
 			sendEvent(t, ws, r.event("celery", "task.received", "export", task))
 			sendEvent(t, ws, r.event("celery", "task.started", "export", task))
 			r.editDatabase(`UPDATE tasks SET ` + c.fate + ` WHERE task_id = 'export'`)
-			r.passInSteps(3, time.Minute)
+			r.passInSteps(2, time.Minute)
 			r.wantMessages(c.alert)
 
 			ws = dial(t, r.With(web, retrier))

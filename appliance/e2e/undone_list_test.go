@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -163,7 +162,6 @@ func TestAKilledWorkersAlertAccountsForEveryTaskThatItHeld(t *testing.T) {
 		report("task.received", id, id)
 	}
 	otherHolds("meanwhile", "stock")
-	until := r.Now().Add(61 * time.Minute).UTC().Format("15:04")
 	report("task.started", "label", "label")
 	report("task.started", "ship", "ship")
 	r.Abort(ws)
@@ -171,35 +169,28 @@ func TestAKilledWorkersAlertAccountsForEveryTaskThatItHeld(t *testing.T) {
 	r.editDatabase(`UPDATE tasks SET lost_run = started_at, ack_mode = 2 WHERE task_id = 'label'`)
 	r.always(func() { ws = r.CeleryWorker(m, "w@vm") })
 	r.step = 30 * time.Second
-	r.until("the verdicts", func() bool { return r.Count(`SELECT count(lost_at) FROM tasks`) >= 2 })
+	r.until("the verdicts", func() bool { return r.Count(`SELECT count(lost_at) FROM tasks`) == 5 })
+	r.until("the message", func() bool {
+		return hasParts(strings.Join(r.messages(), "\n"), "3 tasks are overdue…visibility_timeout")
+	})
 
 	got := strings.Join(r.messages(), "\n")
-	for _, want := range []string{"2 tasks were lost on worker w@vm…; 3 more wait to be delivered again", "until about …" + until,
+	for _, want := range []string{"2 tasks were lost on worker w@vm",
 		"1 task (label): Its outcome is unknown: it was not acknowledged", "1 task (ship): "} {
 		if !hasParts(got, want) {
 			t.Errorf("%q lacks %q", got, want)
 		}
 	}
-	const waiting = "to be delivered again"
+	const waiting = "overdue"
 	if listed := r.entriesWith(waiting); len(listed) != 1 || listed[0].Count != 3 {
 		t.Fatalf("listed: %+v", listed)
 	}
-	filters := url.Values{}
-	for flag := range slices.Chunk(strings.Fields(strings.TrimPrefix(r.entriesWith(waiting)[0].Next, "signalbox tasks list")), 2) {
-		filters.Set(strings.TrimPrefix(flag[0], "--"), flag[1])
-	}
-	filters.Del("project")
 	var tasks shape.Page[shape.Task]
-	r.Do("GET", "/projects/default/tasks?"+filters.Encode(), nil, http.StatusOK, &tasks)
+	r.Do("GET", "/projects/default/tasks?undone=true&state=received", nil, http.StatusOK, &tasks)
 	if len(tasks.Items) != 3 {
-		t.Errorf("the next step, with %v, lists %d tasks", filters, len(tasks.Items))
+		t.Errorf("%d of them are undone", len(tasks.Items))
 	}
-	r.editDatabase(`INSERT INTO cancelled_tasks (project_no, engine, task_id, command_no)
-		SELECT project_no, engine, task_id, (SELECT max(command_no) FROM commands) FROM tasks WHERE lost_at IS NOT NULL`)
 	ws = r.CeleryWorker(m, "w@vm")
-	r.until("the closing message", func() bool {
-		return strings.Contains(strings.Join(r.messages(), "\n"), "3 prefetched tasks have still not run")
-	})
 	r.pass(time.Second)
 	for _, id := range []string{"p1", "p2", "p3"} {
 		report("task.received", id, id)

@@ -81,6 +81,8 @@ func TestInteropEffectsOnWorkers(t *testing.T) {
 
 	r.says(cli.ExitOK, "completed", "commands issue pool-resize --worker %s --grow 2 --wait", stock)
 	r.awaitWorker(stock, "has grown", func(w celeryWorker) bool { return len(w.Processes) == 3 })
+	r.awaitReported(`"concurrency":3`, "workers show "+stock)
+	r.says(cli.ExitUsage, "must keep at least one", "commands issue pool-resize --worker %s --shrink 3 --wait", stock)
 	r.says(cli.ExitOK, "completed", "commands issue pool-resize --worker %s --shrink 1 --wait", stock)
 	r.awaitWorker(stock, "has shrunk", func(w celeryWorker) bool { return len(w.Processes) == 2 })
 	r.awaitOutput(`"pending_count":0`, "queues")

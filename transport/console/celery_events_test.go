@@ -39,3 +39,22 @@ func TestAProjectWithOnlyCelerysEvents(t *testing.T) {
 	admin.get("/p/default/trends").shows("Celery’s events had 1 gap in this period")
 	admin.get("/p/default/queues").shows("Not listening to Celery’s events.", "1 gap")
 }
+
+func TestWithControlCommandsNeedNoAgent(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t)
+	admin := signedIn(t, s, "admin")
+	b := s.ListenToCelery().Control()
+	b.Publish("w@vm", "worker-online", map[string]any{"freq": 600, "active": 0, "processed": 0})
+	b.Publish("w@vm", "task-received", map[string]any{"uuid": "t", "name": "pay"})
+	s.Eventually("the task is stored", func() bool { return s.Count(`SELECT count(*) FROM tasks`) == 1 })
+
+	worker := "/p/default/workers/" + uuid.MustParse(s.Text(`SELECT hex(id) FROM workers`)).String()
+	admin.get(worker).shows("Resize pool…", "Restart…")
+	admin.get(worker+"/restart").shows("Restart worker").lacks("No agent", "--agent")
+	admin.post(worker + "/restart")
+	admin.post("/p/default/tasks/celery/t/cancel")
+	if n := s.Count(`SELECT count(*) FROM commands JOIN agents USING (agent_no) WHERE is_stream`); n != 2 {
+		t.Errorf("the server has %d commands, want 2", n)
+	}
+}

@@ -161,8 +161,10 @@ func (c *control) shrinkPool(ctx context.Context, m Mailbox, p payload) command.
 // limitRate allows for workers that lack the task, as long as one has it.
 func (c *control) limitRate(ctx context.Context, m Mailbox, p payload) command.Outcome {
 	q := Question{Method: "rate_limit", Arguments: map[string]any{"task_name": p.TaskName, "rate_limit": p.Rate}, Worker: p.Worker}
-	return order(ctx, m, q, c.expected(p.Worker), func(refusal string) bool { return refusal == "unknown task" })
+	return order(ctx, m, q, c.expected(p.Worker), lacksTheTask)
 }
+
+func lacksTheTask(refusal string) bool { return refusal == "unknown task" }
 
 // cancelTask needs the answer of the worker that runs the task or, if none does, of every one that may take it.
 func (c *control) cancelTask(ctx context.Context, m Mailbox, p payload) command.Outcome {

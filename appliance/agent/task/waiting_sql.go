@@ -48,9 +48,10 @@ func selectWaitingCounts(tx store.Reader, projectNo int64) (map[string]int64, er
 	}, `SELECT name, pending_count FROM queues WHERE project_no = ? AND engine = 'celery' AND counted_at IS NOT NULL`, projectNo)
 }
 
-// unreportedUntil is for a project without Celery's events. It is now if no agent has reported an end, as when workers lack -E.
+// unreportedUntil is for a project without Celery's events. It is now if no agent has reported a run, as when workers lack -E.
 func unreportedUntil(tx store.Reader, projectNo int64) (at time.Time, err error) {
-	err = tx.QueryRow(`SELECT iif(EXISTS (SELECT 1 FROM workers WHERE project_no = ? AND engine = 'celery' AND processed > 0), NULL, ?)`,
+	err = tx.QueryRow(`SELECT iif(EXISTS (SELECT 1 FROM workers WHERE project_no = ?1 AND engine = 'celery' AND processed > 0)
+OR EXISTS (SELECT 1 FROM tasks INDEXED BY tasks_started WHERE state = 'started' AND project_no = ?1 AND engine = 'celery'), NULL, ?2)`,
 		projectNo, tx.Now()).Scan(&at)
 	return at, err
 }

@@ -7,7 +7,7 @@ await_output 'web@vm ready' cat "$TMPDIR/worker.log"
 before() {
   case $1 in
   *'brokers set'*) await signalbox projects list ;;
-  'signalbox workers') await_output 'enabled by remote' cat "$TMPDIR/worker.log" && await_output 'web@vm.* online' signalbox workers ;;
+  'signalbox workers') await_output 'web@vm.* online' signalbox workers ;;
   *'tasks list'*) celery -A tasks call tasks.add --args '[2, 3]' ;;
   esac
 }
