@@ -51,7 +51,7 @@ func TestBothKindsOfLostTasksAreShownAsLost(t *testing.T) {
 	for line, want := range map[string]string{
 		"tasks list":               "t-died job lost (worker died)",
 		"tasks show t-away":        "lost (outcome unknown)",
-		"tasks count":              "started 3 lost 2 total 3",
+		"tasks count":              "started 1 lost 2 total 3",
 		"tasks count --state lost": "lost 2 total 2",
 	} {
 		if got := onScreen(t, s, strings.Fields(line)...); !strings.Contains(got, want) {

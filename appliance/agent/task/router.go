@@ -189,8 +189,8 @@ func NewRouter(st *store.DB, cmds ResultApplier, hub *wake.Hub, opts RouterOptio
 }
 
 // Dispatch stores the frames of one peer, in order, and returns one outcome each, in the same order. When it returns,
-// Durable means committed: only then may an acknowledgement leave. It blocks until the commit. The exception is what no
-// acknowledgement follows; see RouterOptions.Lazy.
+// Durable means committed: only then may an acknowledgement leave. It blocks until the commit. The exception is a sign of
+// life without news; see RouterOptions.Lazy.
 //
 // The frames share a transaction, so that a group costs one commit. A frame that cannot be stored for good does not take
 // the others along: they then get a transaction each. Storage trouble makes the whole group Transient.
