@@ -157,6 +157,8 @@ func brokerOutcome(o *cli.Options, b *shape.Broker, eventsChosen bool) error {
 		return cli.Exitf(cli.ExitFailed, "saved, but %s", cli.OneLine(*b.Error))
 	case b.Events != nil && b.Events.State != "listening":
 		return cli.Exitf(cli.ExitFailed, "saved, but Celery's events are not read: %s", cli.OneLine(cli.Text(b.Events.Problem)))
+	case b.Control && eventsChosen:
+		o.Out.Say("Workers appear within seconds, and their tasks too: see `signalbox workers` and `signalbox tasks list`.")
 	case b.Events != nil && eventsChosen:
 		o.Out.Say("Workers appear within seconds, and their tasks if they run with -E: see `signalbox workers` and `signalbox tasks list`.")
 	case b.Events == nil && !eventsChosen && b.Engine == engine.Celery:
