@@ -26,5 +26,5 @@ func TestABulkRetrySaysWhatIsUndoneAndRetriesWhatFailedAgain(t *testing.T) {
 	r.answer(`"task_id":"b2"`, "b3", "")
 	r.get(first).shows("Outcome: 2 succeeded, 1 failed again. A later retry has taken up 1 task.").lacks("that failed again")
 	r.report("succeeded", "celery:b3", map[string]any{"task_name": "mail.send"})
-	r.get(r.get(first).shows("Outcome: 2 succeeded, 1 failed again.").addressOf("View undone tasks")).shows("1 matching task", "workflow may be unfinished")
+	r.get(r.get(first).shows("Outcome: 2 succeeded, 1 failed again.").addressOf("View undone tasks")).shows("1 matching task", "Workflow may be unfinished")
 }
