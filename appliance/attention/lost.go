@@ -53,7 +53,7 @@ func (v survey) listAwaitingVerdict() error {
 	v.list(condition.TaskOrphaned, Concern{Key: task.Started + "-" + v.project.ID.String(), ID: v.project.ID, Level: condition.Waiting,
 		Count: s.Tasks, Since: s.First, Next: "signalbox tasks list --state started",
 		Title:  "the outcome of " + human.Count(s.Tasks, "task") + " is not known yet",
-		Detail: andOthers(s.Name, s.Names) + ": started on " + andOthers(s.Worker, s.Workers) + ", which is offline or shutting down"})
+		Detail: andOthers(s.Name, s.Names) + ": started on " + andOthers(s.Worker, s.Workers) + ", which is offline, shutting down or was restarted"})
 	return nil
 }
 

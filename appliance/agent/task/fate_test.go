@@ -165,6 +165,11 @@ func TestWhatBecomesOfASilentWorker(t *testing.T) {
 			d.w.dies()
 			d.pass(20 * time.Second)
 		}, "no outcome yet"},
+		"it was killed a moment ago, and is back under its name": {func(d *world) {
+			d.w.starts("t")
+			d.restarts()
+			d.pass(20 * time.Second)
+		}, "no outcome yet"},
 		"it is killed, and another takes its place at once": {func(d *world) {
 			d.w.starts("t")
 			d.w.dies()

@@ -195,12 +195,13 @@ func UnretriedCutOff(tx store.Reader, projectNo int64, since time.Time) (LostSum
 	return sumUnretried(tx, projectNo, sqlCutOff, since)
 }
 
-// AwaitingVerdict sums up the started tasks whose worker is offline, until they are lost or have ended. Its times are their starts.
+// AwaitingVerdict sums up the started tasks whose worker is offline or has been replaced, until they are lost or have ended. Its times are their starts.
 func AwaitingVerdict(tx store.Reader, projectNo int64) (s LostSummary, err error) {
 	err = tx.QueryRow(`SELECT count(*), count(DISTINCT t.name), count(DISTINCT t.worker_name), coalesce(min(t.name), ''),
 coalesce(min(t.worker_name), ''), min(t.started_at), max(t.started_at) FROM tasks t INDEXED BY tasks_started
-WHERE t.state = 'started' AND t.started_at IS NOT NULL AND t.worker_name IN (SELECT name FROM workers INDEXED BY workers_recent
-WHERE project_no = ?1 AND offline_since > ?2 AND state = 'offline') AND t.project_no = ?1 AND NOT (`+sqlJudged+`)
+WHERE t.state = 'started' AND t.started_at IS NOT NULL AND (`+SQLMissing+` OR t.worker_name IN (SELECT name FROM workers INDEXED BY workers_recent
+WHERE project_no = ?1 AND offline_since > ?2 AND state = 'offline'))
+AND t.project_no = ?1 AND NOT (`+sqlJudged+`)
 AND NOT (`+SQLMissing+` AND t.lost_reason IS 'not_active') AND NOT `+sqlTakenUp, projectNo, tx.Now().Add(-followMissingFor)).
 		Scan(&s.Tasks, &s.Names, &s.Workers, &s.Name, &s.Worker, &s.First, &s.Last)
 	return s, err
