@@ -55,6 +55,11 @@ BEAT_BACKLOG = 10  # beat adds nothing to a longer queue, so it cannot fill one 
 BEAT_CHECK_SECONDS = 60
 BEAT_REPEAT_SECONDS = 3600
 MASK = "[REDACTED]"
+ORIGINAL = "signalbox_arguments"  # in a running task's request.properties
+CELERY_HEADERS = frozenset((
+    "lang", "task", "id", "shadow", "eta", "expires", "group", "group_index", "retries", "timelimit", "root_id", "parent_id", "argsrepr",
+    "kwargsrepr", "origin", "ignore_result", "replaced_task_nesting", "stamped_headers", "stamps", "compression",
+))
 RETRY_HEADER = "signalbox_retry"
 
 Report = dict[str, Any]
@@ -253,7 +258,7 @@ def leave_out(report: Report, why: str) -> bool:
 
 
 def describe_message(app: Any, message: Any, headers: Mapping[str, Any]) -> Report:
-    """Returns the fields of a report that come from the message. `headers` are the message's, before the task could change them."""
+    """Returns the fields of a report that come from the message."""
     fields: Report = {"queue": None, "priority": message.properties.get("priority"), "message": None, "left_out": "unreadable"}
     try:
         queue = fields["queue"] = consumed_queue(app, message)
@@ -350,9 +355,10 @@ class Reporter:
         self.lock = threading.Lock()
         self.first_messages: dict[str, tuple[Report, int]] = {}  # by task id, with their sizes
         self.first_bytes = 0
+        self.received: Any = None  # the latest request, which the agent is about to report
 
-    def keep_first(self, task_id: str, message: Any, headers: Mapping[str, Any]) -> None:
-        fields = describe_message(self.app, message, headers)
+    def keep_first(self, task_id: str, message: Any) -> None:
+        fields = describe_message(self.app, message, message.headers)
         size = len(json.dumps(fields))
         self.take_first(task_id)
         with self.lock:
@@ -367,17 +373,18 @@ class Reporter:
             self.first_bytes -= size
         return fields
 
-    def earliest_message(self, task: Mapping[str, Any], message: Any, headers: Mapping[str, Any], arguments: tuple[Any, Any]) -> Report:
+    def earliest_message(self, task: Mapping[str, Any], message: Any, arguments: tuple[Any, Any]) -> Report:
+        headers = message.headers
         retries, kept, note = task.get("retries") or 0, self.take_first(task["id"]), headers.get(RETRY_HEADER) or {}
         # An application can reuse an id, so the kept message counts only if these retries began in this worker.
         if retries and kept and note.get("worker") == WORKER_ID:
             return kept | {"first": True}
-        if retries and note.get("arguments") and note["arguments"] == digest(snapshot(*arguments)):
+        if retries and note.get("arguments") and note["arguments"] == digest(*arguments):
             headers = {key: value for key, value in headers.items() if key != RETRY_HEADER} | {"retries": 0, "eta": None}
             retries = 0
         return describe_message(self.app, message, headers) | {"first": not retries}
 
-    def report(self, task: Mapping[str, Any], message: Any, headers: Mapping[str, Any], event: Mapping[str, Any]) -> None:
+    def report(self, task: Mapping[str, Any], message: Any, event: Mapping[str, Any]) -> None:
         """`task` has the headers of protocol 2, which Celery also makes for a message of protocol 1."""
         report = self.outbox.new_report("failure")
         try:
@@ -387,7 +394,7 @@ class Reporter:
             args, kwargs, embed = (), {}, {}
             report |= {"queue": None, "priority": None, "first": False, "message": None, "left_out": "unreadable"}
         else:
-            report |= self.earliest_message(task, message, headers, (args, kwargs))
+            report |= self.earliest_message(task, message, (args, kwargs))
         embed = embed or {}
         steps = [*(embed.get("chain") or ()), *(embed.get("callbacks") or ())]
         expires = maybe_iso8601(task.get("expires"))
@@ -410,9 +417,9 @@ class Reporter:
         find_route = functools.partial(default_route, self.app, task["task"], args, kwargs)
         self.outbox.add(report, find_route if len(message.body) <= 8 * MESSAGE_BYTES else None)
 
-    def report_safely(self, task: Mapping[str, Any], message: Any, headers: Mapping[str, Any], event: Mapping[str, Any]) -> None:
+    def report_safely(self, task: Mapping[str, Any], message: Any, event: Mapping[str, Any]) -> None:
         try:
-            self.report(task, message, headers, event)
+            self.report(task, message, event)
         except Exception as error:  # noqa: BLE001  an error here would stop the worker
             log.warning("Cannot report task %s to Signalbox: %s", task.get("id"), type(error).__name__)
             with contextlib.suppress(RuntimeError):  # no thread could be started
@@ -420,7 +427,7 @@ class Reporter:
 
     def on_unknown_task(self, message: Any, name: str, id: str, **_: object) -> None:
         task = {**message.headers, "id": id, "task": name}
-        self.report_safely(task, message, message.headers, {"exception": f"NotRegistered({name!r})"})
+        self.report_safely(task, message, {"exception": f"NotRegistered({name!r})"})
 
 
 def reporting_request(base: Any, reporter: Reporter) -> type:
@@ -429,16 +436,19 @@ def reporting_request(base: Any, reporter: Reporter) -> type:
     class Request(base):
         signalbox_failure: Mapping[str, Any] | None = None
         signalbox_is_settled = False  # it was reported, or will run again
-        signalbox_headers: Mapping[str, Any] = {}
 
-        def on_accepted(self, *args: Any, **kwargs: Any) -> Any:
-            if reporter.first_messages and not self.request_dict.get("retries"):
+        def __init__(self, message: Any, *args: Any, **kwargs: Any) -> None:
+            """Runs for every task, so it must stay cheap."""
+            super().__init__(message, *args, **kwargs)
+            reporter.received, given = self, self.request_dict
+            # The task gets arguments that are decoded anew, except with protocol 1, so these stay as they were sent.
+            if "task" in message.headers:
+                given["properties"] = {**given["properties"], ORIGINAL: (given["args"], given["kwargs"])}
+            # Except with prefork, the task would get the message's own header values, and could change them.
+            if given.get("stamps") or not CELERY_HEADERS.issuperset(message.headers):
+                given.update({name: copy.deepcopy(value) for name, value in message.headers.items() if isinstance(value, dict | list)})
+            if reporter.first_messages and not given.get("retries"):
                 reporter.take_first(self.id)
-            # Except with prefork, the task gets the message's own header values, and can change them.
-            nested = [name for name, value in self.message.headers.items() if type(value) in (dict, list) and value and name != "timelimit"]
-            if nested:
-                self.signalbox_headers = {name: copy.deepcopy(self.message.headers[name]) for name in nested}
-            return super().on_accepted(*args, **kwargs)
 
         def send_event(self, type: str, **fields: Any) -> Any:
             if type == "task-failed":
@@ -446,7 +456,7 @@ def reporting_request(base: Any, reporter: Reporter) -> type:
             elif type == "task-retried" or (type == "task-rejected" and fields.get("requeue")):
                 self.signalbox_is_settled = True
                 if type == "task-retried" and not self.request_dict.get("retries"):
-                    reporter.keep_first(self.id, self.message, {**self.message.headers, **self.signalbox_headers})
+                    reporter.keep_first(self.id, self.message)
             if self.name != self.type:  # Celery's task-received had only the shadow name
                 fields["registered_name"] = self.type
             return super().send_event(type, **fields)
@@ -467,8 +477,7 @@ def reporting_request(base: Any, reporter: Reporter) -> type:
         def signalbox_report(self) -> None:
             if self.signalbox_failure and not self.signalbox_is_settled:
                 self.signalbox_is_settled = True
-                headers = {**self.message.headers, **self.signalbox_headers}
-                reporter.report_safely(self.request_dict, self.message, headers, self.signalbox_failure)
+                reporter.report_safely(self.request_dict, self.message, self.signalbox_failure)
 
         def info(self, safe: bool = False) -> Any:
             """The agent asks for the active tasks, and Celery's answer would have the real arguments."""
@@ -482,38 +491,30 @@ def reporting_request(base: Any, reporter: Reporter) -> type:
 WORKER_ID = uuid.uuid4().hex  # pool processes inherit it
 
 
-def snapshot(args: Any, kwargs: Any) -> bytes | None:
+def digest(args: Any, kwargs: Any) -> str:
+    """Tells types apart, unlike ==. It is empty for arguments that cannot be pickled."""
     try:
-        return pickle.dumps((list(args), dict(kwargs)), pickle.HIGHEST_PROTOCOL)
+        return hashlib.sha256(pickle.dumps((list(args), dict(kwargs)), protocol=5)).hexdigest()
     except Exception:  # noqa: BLE001  a custom serializer can produce anything
-        return None
+        return ""
 
 
-def digest(arguments: bytes | None) -> str:
-    return hashlib.sha256(arguments).hexdigest() if arguments else ""
-
-
-def original_arguments(request: Any) -> tuple[Any, Any]:
-    """Returns the arguments as they were before the task ran."""
-    before = request.get("signalbox_arguments")
-    return pickle.loads(before) if before else (request.args, request.kwargs)
-
-
-def keep_arguments(task: Any, args: Any, kwargs: Any, **_: object) -> None:
-    if not task.request.is_eager:
-        task.request.signalbox_arguments = snapshot(args, kwargs)
+def original_arguments(request: Any) -> tuple[Any, Any] | None:
+    """Returns the arguments as they were before the task ran, if they are known."""
+    arguments: tuple[Any, Any] | None = (request.properties or {}).get(ORIGINAL)
+    return arguments
 
 
 def store_arguments(sender: Any, task_id: str, exception: BaseException, einfo: Any, **_: object) -> None:
     """The agent's retry takes its arguments from the result backend, which Celery has written after the task could change them."""
     request = sender.request
-    before = request.get("signalbox_arguments")
     is_ignored = (request.ignore_result or sender.ignore_result) and not sender.store_errors_even_if_ignored
-    if not sender.app.conf.result_extended or is_ignored:
+    if not sender.app.conf.result_extended or is_ignored or request.id != task_id:
         return
-    if before and request.id == task_id and before != snapshot(request.args, request.kwargs):
+    arguments = original_arguments(request)
+    if arguments and digest(*arguments) != digest(request.args, request.kwargs):
         original = copy.copy(request)
-        original.args, original.kwargs = original_arguments(request)
+        original.args, original.kwargs = arguments
         sender.backend.store_result(task_id, exception, "FAILURE", einfo.traceback, original)
 
 
@@ -535,12 +536,13 @@ def annotate_retries(task: Any) -> None:
 
 
 def annotate_retry(app: Any, request: Any, signature: Any, has_same_options: bool) -> None:
-    for part, text in hidden_arguments(app, request, *original_arguments(request)).items():
+    arguments = original_arguments(request)
+    for part, text in hidden_arguments(app, request, *(arguments or (request.args, request.kwargs))).items():
         signature.options.setdefault(part + "repr", text)
     if request.retries:
         note = (request.headers or {}).get(RETRY_HEADER, {})
     else:
-        note = {"worker": WORKER_ID, "arguments": digest(request.get("signalbox_arguments"))}
+        note = {"worker": WORKER_ID, "arguments": digest(*arguments) if arguments else ""}
     if not has_same_options:  # such as another queue, so equal arguments no longer make it the first message
         note = note | {"arguments": ""}
     signature.options["headers"] = {**(signature.options.get("headers") or {}), RETRY_HEADER: note}
@@ -572,12 +574,10 @@ def as_lists(text: str) -> str:
     return text.translate(BRACKETS).replace(",]", "]")
 
 
-def hide_from_agent(app: Any) -> None:
+def hide_from_agent(app: Any, reporter: Reporter) -> None:
     """Replaces hidden arguments in the two events of the agent that have arguments, and marks those events as checked."""
     from z4j_celery.events import signals as agent
     from z4j_celery.meta import get_meta
-
-    received: deque[Any] = deque(maxlen=1)
 
     def checked(build: Callable[..., Any], find_request: Callable[[Any], Any]) -> Callable[..., Any]:
         def build_event(**fields: Any) -> Any:
@@ -594,9 +594,7 @@ def hide_from_agent(app: Any) -> None:
 
         return build_event
 
-    # The agent connects to this signal later, when the worker is ready, so it is called second.
-    signals.task_received.connect(lambda request, **_: received.append(request), weak=False)
-    agent.build_task_received_event = checked(agent.build_task_received_event, lambda _: received.pop() if received else None)
+    agent.build_task_received_event = checked(agent.build_task_received_event, lambda _: reporter.received)
     agent.build_task_started_event = checked(agent.build_task_started_event, lambda task: task.request)
 
 
@@ -715,14 +713,13 @@ class Signalbox(bootsteps.StartStopStep):
             task.Request = extend(symbol_by_name(task.Request))
         signals.task_unknown.connect(reporter.on_unknown_task, weak=False)
         signals.worker_shutdown.connect(lambda **_: outbox.flush(), weak=False)
-        signals.task_prerun.connect(keep_arguments)
         signals.task_failure.connect(store_arguments)
         self.is_fork_safe = not z4j_celery
         if z4j_celery:
             try:
                 fork_safely(app)
                 self.is_fork_safe = True
-                hide_from_agent(app)
+                hide_from_agent(app, reporter)
             except (AttributeError, ImportError) as error:
                 log.warning("signalbox_celery does not fit this version of Celery or z4j-celery: %s", error)
 

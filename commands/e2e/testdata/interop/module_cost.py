@@ -5,6 +5,7 @@ turns with small batches, so that they share whatever else slows the machine.
 """
 
 import os
+import random
 import subprocess
 import sys
 import time
@@ -13,7 +14,7 @@ from pathlib import Path
 import redis
 from celery import Celery
 
-ROUNDS, BATCH, PAIRS = 40, 200, 3
+ROUNDS, BATCH, PAIRS = 40, 100, 6
 
 if os.environ.get("INTEROP_MODULE"):
     import signalbox_celery  # noqa: F401
@@ -47,11 +48,12 @@ def measure(pool: str) -> None:
     command = [sys.executable, "-m", "celery", "-A", "module_cost", "--quiet", "worker", "--pool", pool, "--concurrency", "1",
                "--without-gossip", "--without-mingle", "--without-heartbeat"]
     workers = [subprocess.Popen([*command, "--queues", f"q{i}", "--hostname", f"w{i}"], cwd=Path(__file__).parent,
-                                env=os.environ | {"INTEROP_MODULE": "1" * (i % 2)}) for i in range(2 * PAIRS)]
+                                env=os.environ | {"INTEROP_MODULE": "1" * (i % 2), "PYTHONHASHSEED": str(i // 2)})
+               for i in range(2 * PAIRS)]
     try:
         totals = [0, 0]
         for turn in range(1 + ROUNDS):
-            for i, worker in enumerate(workers):
+            for i, worker in random.sample(list(enumerate(workers)), len(workers)):
                 spent = run_batch(client, f"q{i}", worker.pid)
                 totals[i % 2] += spent if turn else 0  # the first batch includes the start
         print(*(total / 1000 / (ROUNDS * BATCH * PAIRS) for total in totals))
