@@ -51,12 +51,17 @@ func TestBothKindsOfLostTasksAreShownAsLost(t *testing.T) {
 	for line, want := range map[string]string{
 		"tasks list":               "t-died job lost (worker died)",
 		"tasks show t-away":        "lost (outcome unknown)",
+		"tasks show t-runs":        "priority: unknown",
 		"tasks count":              "started 1 lost 2 total 3",
 		"tasks count --state lost": "lost 2 total 2",
 	} {
 		if got := onScreen(t, s, strings.Fields(line)...); !strings.Contains(got, want) {
 			t.Errorf("%s: want %q in %q", line, want, got)
 		}
+	}
+	onScreen(t, s, "tasks", "settle", "t-died")
+	if got := onScreen(t, s, "tasks", "show", "t-died"); !strings.Contains(got, "lost (worker died) (settled)") {
+		t.Errorf("a settled task: %q", got)
 	}
 }
 

@@ -67,8 +67,8 @@ func (g *ingestRig) commandAbout(action, taskID, status, result string) {
 		VALUES (randomblob(16), 1, ?1, 'task', 'celery:' || ?2, json_object('task_id', ?2), 'celery', ?3, ?4, 1, 1, iif(?3 = 'pending', NULL, 1))`,
 		action, taskID, status, result)
 	if action == "retry_task" {
-		g.exec(`INSERT INTO task_retries SELECT 1, 'celery', ?1, max(command_no), ?1, NULL, 'retried', ?2 ->> 'new_task_id', NULL, NULL, NULL, 0, NULL
-FROM commands`,
+		g.exec(`INSERT INTO task_retries SELECT 1, 'celery', ?1, max(command_no), ?1, NULL, 'retried', ?2 ->> 'new_task_id', NULL, NULL, NULL, 0, NULL,
+NULL FROM commands`,
 			taskID, result)
 	}
 }
