@@ -106,7 +106,7 @@ func TestInteropCeleryEventsOnRedis(t *testing.T) {
 	r.startPlainWorker(env, "mute", "--queues", "mute")
 	worker := r.showsTasksWithoutAnAgent(env)
 	r.awaitOutput(`"scheduled_count":2`, "queues") // the id of one is a number
-	r.says(cli.ExitNotFound, "has no agent", "tasks retry celery:deep")
+	r.says(cli.ExitConflict, "has no agent", "tasks retry celery:deep")
 	r.says(cli.ExitOK, `"items":[]`, "agents list")
 	r.awaitOutput("worker mute@vm sends no task events", "status")
 	if denied := testkit.Must(redis.Values(admin.Do("ACL", "LOG"))); len(denied) > 0 {
