@@ -220,7 +220,7 @@ func TestABulkRetryDoesNotTakeATaskAndItsRetry(t *testing.T) {
 			r.answer(r.claim(1)[0], "t2")
 			r.report(r.failure("t2", "mail.send", "other", "SMTPError", "421")...)
 			q := r.bulkRequest(ref)
-			q.SkipRetried, q.Filter.Queue, q.Filter.TaskIDs = new(false), tt.queue, tt.ids
+			q.SkipRetried, q.Rebuild, q.Filter.Queue, q.Filter.TaskIDs = new(false), true, tt.queue, tt.ids
 			plan := testkit.Must(r.bulk.Start(t.Context(), admin, q)).Plan
 			if plan.Count != 1 || plan.Tasks[0].TaskID != tt.want {
 				t.Fatalf("took %+v, want only %s", plan.Tasks, tt.want)
