@@ -15,9 +15,9 @@ import (
 var otherVerbs = strings.Fields(`
 accept accept-loss activate adopt allow approve archive backup bundle ca cancel chat check completion count declare-engines delete
 delete-message demo diff disable dismiss doctor dry-run edit edit-message enable end evict exit-codes explain export extract forget
-healthcheck ignore import items leave limit link list ls manifest move narrow order password pause policy preview prune purge queue recover refresh
+healthcheck ignore import items leave limit link list ls manifest module move narrow order password pause policy preview prune purge queue recover refresh
 remove reopen repair replicate requeue reset resolve resources restore resume resync retry review revoke role rollback rooms rotate
-routes run runs say scrub search secret send serve set setups show skip start status storage tail take-over test transfer tree
+routes run runs say scrub search secret send serve set settle setups show skip start status storage tail take-over test transfer tree
 trends trigger unarchive undo unlink unpair update vacuum verify version versions watch`)
 
 // repeatable are the commands that sound as if they needed --if-missing, with the reason why they do not.

@@ -146,7 +146,8 @@ func checkOfferedCommands(t *testing.T, pages []*browser.Page) {
 func (l *linked) checkFilters(p *webPage, cmd *cobra.Command, args []string) {
 	values := map[string]string{"since": "2h", "until": "1h", "priority": "low", "agent": "build-bot", "agent_id": "web-1", "room": "releases",
 		"schedule_id": "sync-stock", "channel_id": "pager", "daemon": "nas", "operation": "evict", "outcome": "deny", "action": "retry_task",
-		"verdict": "single", "step": "10m", "by": "queue", "sort": "failed", "limit": "5", "person_id": sample.BenEmail, "failure": l.ids("failures")[0][:8]}
+		"verdict": "single", "step": "10m", "by": "queue", "sort": "failed", "limit": "5", "person_id": sample.BenEmail, "failure": l.ids("failures")[0][:8],
+		"bulk_retry": l.ids("bulk-retries")[0][:8]}
 	if p.path == "trends" {
 		args = append(args, "--by=queue", "--name=mail") // which --engine needs
 	}

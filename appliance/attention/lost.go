@@ -95,8 +95,7 @@ func (v survey) missing(state string, row *condition.Condition) error {
 		c.Title = human.Plural(s.Tasks, "task is", "tasks are") + " overdue"
 		c.Detail = andOthers(s.Name, s.Names) + ": taken by a worker that has ended or lost its broker. " + task.OverdueOutlook
 		c.group, isCase = "overdue", true
-		c.causes, err = v.outagesOfEngine(broker.Celery)
-		if err != nil {
+		if c.causes, err = v.causesOfOverdue(); err != nil {
 			return err
 		}
 	case task.Unknown:
@@ -127,6 +126,21 @@ func (v survey) missing(state string, row *condition.Condition) error {
 		v.addCase(row, c)
 	}
 	return nil
+}
+
+// causesOfOverdue include the offline workers, whose own alerts say what they had prefetched.
+func (v survey) causesOfOverdue() ([]notify.CaseID, error) {
+	causes, err := v.outagesOfEngine(broker.Celery)
+	if err != nil {
+		return nil, err
+	}
+	workers, err := task.RecentWorkers(v.tx, v.project.No)
+	for _, w := range workers {
+		if w.Engine == broker.Celery && w.State == "offline" {
+			causes = append(causes, caseOf(condition.WorkerOffline, w.ID))
+		}
+	}
+	return causes, err
 }
 
 // cutOff makes one line of the tasks that were running on a worker that went around a gap in Celery's events. They may have finished,

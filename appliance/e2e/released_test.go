@@ -84,12 +84,16 @@ var intendedChanges = map[string][]string{
 		// TestAnUpgradeKeepsWhatWasReported checks that these rows arrive in the ledger.
 		`DROP TABLE notification_conditions; DROP TABLE notification_deferrals; DROP TABLE archive_policy_reported`,
 		withoutToldAt, withoutOfflineTold, roomsClosed, bridgedClosed, withoutUnreviewed,
-		withoutRefreshes, withoutTheirFacts, withoutPaging,
+		withoutRefreshes, withoutTheirFacts, withoutPaging, `ALTER TABLE workers DROP COLUMN idle_at`,
 	},
 	"schema-120/server.db.gz": {
 		// These only marked what 0.5.0 had yet to take over from earlier releases.
 		`DROP TABLE notification_upgrade; ALTER TABLE archive_evicted_checks DROP COLUMN past`,
 		`UPDATE archive_policies SET rule = json_remove(rule, '$.git_patterns')`,
+		// These served guesses about Celery, whose workers are now asked.
+		`DROP TABLE hiding_task_names; ALTER TABLE tasks DROP COLUMN argument_facts; ALTER TABLE workers DROP COLUMN idle_at;
+			ALTER TABLE event_stream_gaps DROP COLUMN unheard_starts; ALTER TABLE event_stream_processes DROP COLUMN reported;
+			ALTER TABLE event_stream_processes DROP COLUMN reported_at; ALTER TABLE event_stream_processes DROP COLUMN heard_since`,
 		// No update disables a policy any more.
 		`ALTER TABLE archive_policies DROP COLUMN interrupted_at`,
 		roomsClosed, bridgedClosed, withoutUnreviewed, withoutRefreshes, withoutTheirFacts, withoutPaging,

@@ -258,7 +258,7 @@ func TestAnOverdueTaskIsReportedUntilItIsDeliveredAgain(t *testing.T) {
 	web := r.Mint("web")
 	sendEvent(t, dial(t, r.With(web, nil)), r.event("celery", "task.received", "held", `{"task_name":"remind"}`))
 	r.editDatabase(`UPDATE tasks SET lost_at = updated_at + 1, lost_reason = 'overdue'`)
-	const alert = "1 task is overdue…so do not retry them"
+	const alert = "1 task is overdue…so a retry would run it twice"
 	r.wantMessages(alert)
 	var listed shape.Page[shape.Task]
 	r.Do("GET", "/projects/default/tasks?undone=true", nil, http.StatusOK, &listed)

@@ -34,5 +34,9 @@ This creates the schedule record expect:NAME. Change it with "schedules update",
 	}
 	cmd.Flags().StringVar(&every, "every", "", "longest usual time between two runs: 5m, 1h, 2d")
 	cmd.Flags().StringVar(&engineName, "engine", engine.Celery, "engine that runs the task")
+	opts.AddIfMissing(cmd, func(args []string) cli.Target {
+		record := shape.ExpectTask(engineName, args[0], every)
+		return scheduleTarget(opts, *record.Name, record.Scheduler)
+	})
 	return cmd
 }

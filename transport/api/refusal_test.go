@@ -68,7 +68,6 @@ func TestRefusals(t *testing.T) {
 		{"GET", "/projects/one/resolve?kind=agent", ``, 422, "query prefix"},
 		{"GET", "/projects/one/resolve?kind=moon&prefix=abcd", ``, 422, "query kind"},
 
-		{"POST", "/projects/one/commands/cancel-task", `{"engine":"celery","task_id":"t"}`, 422, "body agent_id"},
 		{"POST", "/projects/one/commands/cancel-task", `{"agent_id":"x","engine":"celery","task_id":"t"}`, 422, "body agent_id"},
 		{"POST", "/projects/one/commands/cancel-task", `{"agent_id":"` + uuid.NewString() + `","engine":"celery","task_id":"t"}`, 404, ""},
 		{"POST", "/projects/one/commands/cancel-task", `{` + ag + `,"task_id":"t"}`, 422, "body engine"},

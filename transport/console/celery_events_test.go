@@ -23,12 +23,12 @@ func TestAProjectWithOnlyCelerysEvents(t *testing.T) {
 	b.Publish("w@vm", "task-failed", map[string]any{"uuid": "t", "exception": "KeyError('order')", "traceback": "KeyError: 'order'"})
 	s.Eventually("the failure is stored", func() bool { return s.Count(`SELECT count(*) FROM failure_groups`) == 1 })
 
-	const needsAgent = "Retrying, cancelling and schedules need an agent"
+	const needsAgent = "To retry and cancel, let it control the broker, or add an agent"
 	admin.get("/p/default/tasks/celery/t").shows(needsAgent, "as Celery prints them", hostile, "{'token': '[REDACTED]'}").lacks("Retry…", "hunter2")
 	admin.get("/p/default/failures/"+uuid.MustParse(s.Text(`SELECT hex(id) FROM failure_groups`)).String()).
 		shows(needsAgent).lacks("Retry 1", "Retry automatically")
 	admin.get("/p/default/tasks?state=failure").shows(needsAgent).lacks("Retry all", "Run a task")
-	admin.get("/p/default/schedules").shows(needsAgent).lacks("New schedule")
+	admin.get("/p/default/schedules").shows("Running schedules needs an agent").lacks("New schedule")
 	admin.get("/").shows("fails with KeyError").lacks("Retry")
 	admin.get("/p/default/workers").shows("w@vm", "online").lacks("last seen")
 	admin.get("/p/default/agents").lacks("Celery events")
