@@ -95,9 +95,13 @@ func (v survey) missing(state string, row *condition.Condition) error {
 		c.Title = human.Plural(s.Tasks, "task is", "tasks are") + " overdue"
 		c.Detail = andOthers(s.Name, s.Names) + ": taken by a worker that has ended or lost its broker. " + task.OverdueOutlook
 		c.group, isCase = "overdue", true
-		if c.causes, err = v.causesOfOverdue(); err != nil {
+		if c.causes, err = v.outagesOfEngine(broker.Celery); err != nil {
 			return err
 		}
+		if c.coveredBy, err = v.outagesThatHold(s.Tasks); err != nil {
+			return err
+		}
+		c.causes = append(c.causes, c.coveredBy...)
 	case task.Unknown:
 		c.Title = human.Plural(s.Tasks, "task", "tasks") + " may not have run"
 		c.Detail = andOthers(s.Name, s.Names) + ": gone from the queue without being seen to start"
@@ -128,19 +132,22 @@ func (v survey) missing(state string, row *condition.Condition) error {
 	return nil
 }
 
-// causesOfOverdue include the offline workers, whose own alerts say what they had prefetched.
-func (v survey) causesOfOverdue() ([]notify.CaseID, error) {
-	causes, err := v.outagesOfEngine(broker.Celery)
-	if err != nil {
-		return nil, err
-	}
+// outagesThatHold returns the alerts about offline workers if the prefetched tasks that they name are as many as the overdue ones.
+func (v survey) outagesThatHold(overdue int64) (alerts []notify.CaseID, err error) {
 	workers, err := task.RecentWorkers(v.tx, v.project.No)
-	for _, w := range workers {
-		if w.Engine == broker.Celery && w.State == "offline" {
-			causes = append(causes, caseOf(condition.WorkerOffline, w.ID))
+	for i := 0; err == nil && i < len(workers); i++ {
+		var held task.Holdings
+		if w := &workers[i]; w.Engine == broker.Celery && w.State == "offline" {
+			held, err = task.HoldingsOf(v.tx, v.project.No, w)
+		}
+		if held.Prefetched > 0 {
+			alerts, overdue = append(alerts, caseOf(condition.WorkerOffline, workers[i].ID)), overdue-held.Prefetched
 		}
 	}
-	return causes, err
+	if overdue > 0 {
+		return nil, err
+	}
+	return alerts, err
 }
 
 // cutOff makes one line of the tasks that were running on a worker that went around a gap in Celery's events. They may have finished,
