@@ -174,8 +174,8 @@ fuzz/%:
 
 # CI meets each kind of peer once, except those that it would have to compile: earlier releases, Litestream, Pebble and nfpm.
 # Each word is a test's name after "TestInterop".
-INTEROP_SAMPLE := Effects EffectsOnRQ CeleryEventsOnRedis BrokerRabbitMQ CanonicalAgreesWithPython Guides ConsolePages \
-  Proxies Notifications Provider Synapse RealS3 QBittorrent Transmission TorrentMovesBetweenRealClients SSHRoute PowerCutLoop Units
+INTEROP_SAMPLE := Effects EffectsOnRQ CeleryEventsOnRedis AnExactRetryIsTheSameMessage BrokerRabbitMQ CanonicalAgreesWithPython \
+  Guides ConsolePages Proxies Notifications Provider Synapse RealS3 QBittorrent Transmission TorrentMovesBetweenRealClients SSHRoute PowerCutLoop Units
 interop_tests = $(if $(SIGNALBOX_SAMPLE),$(INTEROP_SAMPLE:%=Interop%\b),Interop)
 
 ## interop: the real binary with Celery, proxies, mail servers, torrent clients and Chromium; the short form of trials

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/commands/cli"
 )
 
@@ -28,6 +29,9 @@ func TestInteropAnExactRetryIsTheSameMessage(t *testing.T) {
 		{"RabbitMQ", "gevent", []string{"hard"}},
 	} {
 		t.Run(c.broker+", "+c.pool, func(t *testing.T) {
+			if c.broker != "Redis with a prefix" {
+				needs.WholeSuite(t)
+			}
 			m := withModule(newBrokerRig(t), map[bool]string{false: "-module"}[c.broker == "Redis with an agent"])
 			var flags string
 			switch c.broker {
