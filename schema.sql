@@ -440,7 +440,7 @@ CREATE TABLE failure_reports (
   steps      INTEGER NOT NULL,              -- that wait for the task
   in_chord   INTEGER NOT NULL,
   is_first   INTEGER NOT NULL,              -- Celery's own retries have not changed the message
-  left_out   TEXT    NOT NULL,              -- why the report had no message
+  left_out   TEXT    NOT NULL,              -- why the report had no message; no_failure: the task's start has shown that steps wait
   is_retried INTEGER NOT NULL,              -- so the message is to be deleted once the work is done
   sealed     BLOB                           -- the message, encrypted under the master secret
 ) STRICT;

@@ -167,6 +167,20 @@ func TestAnExactRetryIsWatchedWhileItRuns(t *testing.T) {
 	}
 }
 
+func TestALostTaskIsKnownToHaveSteps(t *testing.T) {
+	r := newExactRig(t)
+	r.broker.Publish("web@vm", "worker-heartbeat", map[string]any{"freq": 2, "active": 1})
+	r.broker.Publish("web@vm", "task-received", map[string]any{"uuid": "a", "name": "tasks.export"})
+	r.broker.Publish("web@vm", "task-started", map[string]any{"uuid": "a", "has_steps": true})
+	r.Eventually("the task is lost", func() bool {
+		r.Clock.Advance(5 * time.Second)
+		return r.isUndone("a")
+	})
+	expectText(t, r.askRetry(http.StatusConflict, "a", ""), "only a task that has failed has a stored message")
+	r.Mint("web")
+	expectText(t, r.askRetry(http.StatusConflict, "a", ""), `"retry_state":"step"`)
+}
+
 func TestAFailureCountsOnceWhicheverOfItsReportsArrive(t *testing.T) {
 	r := newExactRig(t)
 	r.Stop()
@@ -185,6 +199,11 @@ func TestAFailureCountsOnceWhicheverOfItsReportsArrive(t *testing.T) {
 		}
 	}
 	expectText(t, askProject(t, r.Server, http.StatusOK, "GET", "/failures", ""), `"failures":3`)
+	for id, want := range map[string]string{"unheard": "resend_unknown", "report-first": "none"} { // only the first may have been sent again unseen
+		if got := r.related(id).RetryState; got != want {
+			t.Errorf("%s has the retry state %s, want %s", id, got, want)
+		}
+	}
 
 	r.run("event-first", "task-failed") // its application has used the id for other work, whose message is not known
 	expectText(t, r.askRetry(http.StatusConflict, "event-first", ""), "its message is not stored")
@@ -280,6 +299,14 @@ AND (acted_at IS NOT NULL OR outcome LIKE '%already')`) == want+1
 		})
 	}
 	r.expect("c", "failure", 3, 4)
+
+	r.broker.Report(r.broker.FailureReport("web@vm", "early", nil), r.broker.FailureReport("web@vm", "unheard", nil))
+	r.run("early", "task-failed")
+	r.Clock.Advance(30 * time.Minute)
+	r.Eventually("the rule retries only the task whose events have arrived", func() bool {
+		return len(r.broker.Pushed()) == 5 && r.Count(`SELECT count(*) FROM automation_runs WHERE target = 'unheard' AND outcome LIKE '%missed events%'`) == 1
+	})
+	expectText(t, r.broker.Pushed()[4][1], `"id":"early"`)
 }
 
 func TestLostReportsAreCounted(t *testing.T) {

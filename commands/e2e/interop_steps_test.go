@@ -40,7 +40,7 @@ func TestInteropOnlyARebuiltStepStaysUndone(t *testing.T) {
 	for _, step := range []celeryTask{chained, member} {
 		cancel := "tasks settle celery:" + step.ID + " --project default"
 		r.mentions("`signalbox "+cancel+"`", "tasks explain "+step.ID)
-		r.says(cli.ExitOK, "", "%s --yes", cancel)
+		r.says(cli.ExitOK, "", "%s", cancel)
 	}
 	r.awaitOutput(`"total":0`, "tasks count --undone")
 }

@@ -430,6 +430,11 @@ class Reporter:
         self.report_safely(task, message, {"exception": f"NotRegistered({name!r})"})
 
 
+def has_steps(body: Any) -> bool:
+    embed = (body if isinstance(body, dict) else body[2]) or {}
+    return bool(embed.get("chain") or embed.get("callbacks") or embed.get("chord"))
+
+
 def reporting_request(base: Any, reporter: Reporter) -> type:
     """Extends a task's Request class. What Celery says in its events decides what a failure is, even if events are off."""
 
@@ -457,6 +462,8 @@ def reporting_request(base: Any, reporter: Reporter) -> type:
                 self.signalbox_is_settled = True
                 if type == "task-retried" and not self.request_dict.get("retries"):
                     reporter.keep_first(self.id, self.message)
+            elif type == "task-started" and has_steps(self.message.payload):  # a task that is lost with its worker gets no report
+                fields["has_steps"] = True
             if self.name != self.type:  # Celery's task-received had only the shadow name
                 fields["registered_name"] = self.type
             return super().send_event(type, **fields)

@@ -62,6 +62,7 @@ type Event struct {
 
 	TaskID, Name, Queue  string
 	RegisteredName       string // signalbox_celery adds it where Name is a shadow name
+	HasSteps             bool   // it adds this to TaskStarted if steps of a workflow wait for the task
 	RootID, ParentID     string
 	Args, Kwargs, Result string // as Python prints them, cut, and with any secrets in clear
 	Exception, Traceback string
@@ -179,6 +180,8 @@ func (e *Event) read(key []byte, v rawjson.Value) {
 		e.NonStringID = v.Kind() != rawjson.String
 	case "name":
 		e.Name = boundedText(v)
+	case "has_steps":
+		e.HasSteps, _ = v.Bool()
 	case "registered_name":
 		e.RegisteredName = boundedText(v)
 	case "queue":

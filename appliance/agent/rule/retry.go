@@ -24,7 +24,7 @@ const (
 	maxLinks = 100
 	// followFor is how long the task that a retry made is waited for.
 	followFor = 12 * time.Hour
-	// reportWithin is how long a rule waits for the message of a failure, whose event can arrive first.
+	// reportWithin is how long a rule waits for a failure's event and report, which arrive in either order.
 	reportWithin = 10 * time.Second
 )
 
@@ -56,8 +56,9 @@ func (t turn) retry() error {
 	if err != nil {
 		return err
 	}
-	if due := run.CreatedAt.Add(reportWithin); terms.IsControlled && !terms.Reported && t.rule.Trigger == TaskFailed && now.Before(due) {
-		return t.wait(due, "waiting for the worker's report of the failure")
+	isHalfKnown := terms.IsControlled && t.rule.Trigger == TaskFailed && (!terms.Reported || status.Resend == task.ResendUnheard)
+	if due := run.CreatedAt.Add(reportWithin); isHalfKnown && now.Before(due) {
+		return t.wait(due, "waiting for both the event and the report of the failure")
 	}
 	if why, err := t.doubt(status, terms); err != nil {
 		return err

@@ -100,6 +100,7 @@ type ingestEvent struct {
 	hasUncheckedValues         bool   // arguments from Celery's agent that the sender may have hidden
 
 	fromStream     bool // of Celery's own events
+	hasSteps       bool // the Python module has added to its start that steps of a workflow wait for it
 	nameMayBeLabel bool // Celery's task-received has a shadow name in place of the registered one
 	isLaterAttempt bool // as far as Celery's event says
 	wasStale       bool // it had the time of the attempt before, which shows that it is of the same job

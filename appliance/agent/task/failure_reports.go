@@ -88,6 +88,11 @@ func (h *history) failureOf(in *sighting) (found *step) {
 	return found
 }
 
+// hasUnheardFailure reports whether a failure is known only from its report, so that the events of its time were missed.
+func (h *history) hasUnheardFailure() bool {
+	return h.last(func(s *step) bool { return len(s.reports) == 1 && s.reports[0].process == moduleReporter }) != nil
+}
+
 // describe takes from a report what the task's events may lack. Their arguments stay, because an agent's are exact.
 func (row *taskRow) describe(report *FailureReport) {
 	sent := report.sent
@@ -105,6 +110,9 @@ func (w *ingest) keepReports(row *taskRow) (err error) {
 		ev := row.events[i]
 		if ev.verdict.ended && ev.Kind == kindFailed && row.hasEndedBefore() { // It may be other work under the same id.
 			err = deleteFailureReport(w.tx, row.task.No)
+		}
+		if err == nil && ev.hasSteps {
+			err = noteSteps(w.tx, row.task.No)
 		}
 		if err == nil && ev.verdict.isLatest {
 			err = putFailureReport(w.tx, row.task.No, ev.report)

@@ -28,6 +28,15 @@ AND NOT EXISTS (SELECT 1 FROM commands c WHERE c.command_no = x.command_no AND c
 	return res.RowsAffected() > 0, err
 }
 
+// noteSteps stands in for the report of a task that has started, because one that is lost with its worker gets none.
+func noteSteps(tx *store.Tx, taskNo int64) error {
+	_, err := tx.Exec(`INSERT OR IGNORE INTO failure_reports (task_no, route, steps, in_chord, is_first, left_out, is_retried)
+VALUES (?, '', 1, 0, 1, `+sqlNoFailure+`, 0)`, taskNo)
+	return err
+}
+
+const sqlNoFailure = `'no_failure'`
+
 func deleteFailureReport(tx *store.Tx, taskNo int64) error {
 	_, err := tx.Exec(`DELETE FROM failure_reports WHERE task_no = ?`, taskNo)
 	return err

@@ -240,6 +240,14 @@ func TestWhatBecomesOfASilentWorker(t *testing.T) {
 			d.worker("next")
 			d.pass(6 * time.Minute)
 		}, "stalled mail, no outcome yet"},
+		"it is killed during its shutdown, and restarted": {func(d *world) {
+			d.w.starts("t")
+			d.prefetches("held")
+			d.w.shutsDown()
+			d.pass(10 * time.Second)
+			d.restarts()
+			d.pass(4 * time.Minute)
+		}, lost + ", held received overdue"},
 		"its cold shutdown aborts a task": {func(d *world) {
 			d.w.starts("t")
 			d.w.active--

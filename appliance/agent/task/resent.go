@@ -128,11 +128,11 @@ func allowForGaps(tx store.Reader, c call, found Resend) (Resend, error) {
 		return found, nil
 	}
 	gap, err := gapAfter(tx, c.ProjectNo, c.origin.createdAt)
-	if err != nil || gap == nil {
+	if err != nil {
 		return found, err
 	}
 	head, err := findTask(tx, c.ProjectNo, c.Engine, c.origin.TaskID)
-	if err != nil || !historyOf(c.Engine, &head).restsOnStream() {
+	if h := historyOf(c.Engine, &head); err != nil || !h.hasUnheardFailure() && (gap == nil || !h.restsOnStream()) {
 		return found, err
 	}
 	return ResendUnheard, nil

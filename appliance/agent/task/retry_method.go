@@ -79,6 +79,8 @@ func (t RetryTerms) Refusal(s RetryState) string {
 		return "a rebuilt retry would run on the queue " + t.OtherQueue
 	case s != TaskNoMessage || !t.IsCelery || t.HasMessage:
 		return text
+	case t.IsControlled && t.HasNotFailed:
+		return "only a task that has failed has a stored message, and " + text + ". Send it again from your application"
 	case t.LeftOut != "":
 		return "its message " + cmp.Or(leftOutCauses[t.LeftOut], "could not be read") + " and was left out, and " + text
 	}

@@ -8,6 +8,7 @@ import (
 
 // RetryTerms is what decides how a task can be retried, and how a rebuilt retry differs from it.
 type RetryTerms struct {
+	HasNotFailed    bool
 	IsCelery        bool
 	ExpiresAt       time.Time // of the task, or of one whose retries led to it; zero if none is known
 	ArgumentsAtRisk bool      // the task could change its arguments before the result backend stored them

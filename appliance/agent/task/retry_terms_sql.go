@@ -25,18 +25,18 @@ AND k.name = t.worker_name AND k.report ->> 'keeps_arguments_since' <= t.finishe
 
 const (
 	sqlIsControlled = `EXISTS (SELECT 1 FROM brokers WHERE project_no = t.project_no AND engine = t.engine AND control)`
-	sqlHasReport    = `EXISTS (SELECT 1 FROM failure_reports WHERE task_no = t.task_no`
+	sqlHasReport    = `EXISTS (SELECT 1 FROM failure_reports WHERE task_no = t.task_no AND left_out <> ` + sqlNoFailure
 )
 
 // SQLRetryTerms selects the RetryTerms of the task t, for RetryTerms.Columns.
-const SQLRetryTerms = `t.engine = 'celery', ` + sqlExpiresAt + `, ` + sqlArgumentsAtRisk + `, ` + sqlOtherQueue + `, ` + sqlRoleRank + `,
+const SQLRetryTerms = `t.state <> 'failure', t.engine = 'celery', ` + sqlExpiresAt + `, ` + sqlArgumentsAtRisk + `, ` + sqlOtherQueue + `, ` + sqlRoleRank + `,
 ` + sqlHasReport + `), ` + sqlHasReport + ` AND sealed IS NOT NULL) AND ` + sqlIsControlled + `, ` + sqlHasReport + ` AND NOT is_first),
-` + sqlHasReport + ` AND in_chord), coalesce((SELECT left_out FROM failure_reports WHERE task_no = t.task_no), ''),
+` + sqlHasReport + ` AND in_chord), coalesce((SELECT nullif(left_out, ` + sqlNoFailure + `) FROM failure_reports WHERE task_no = t.task_no), ''),
 EXISTS (SELECT 1 FROM agents WHERE project_no = t.project_no AND revoked_at IS NULL), ` + sqlIsControlled
 
 // Columns returns what to scan a row into that ends with SQLRetryTerms.
 func (t *RetryTerms) Columns(before ...any) []any {
-	return append(before, &t.IsCelery, &t.ExpiresAt, &t.ArgumentsAtRisk, &t.OtherQueue, &t.roleRank, &t.Reported, &t.HasMessage,
+	return append(before, &t.HasNotFailed, &t.IsCelery, &t.ExpiresAt, &t.ArgumentsAtRisk, &t.OtherQueue, &t.roleRank, &t.Reported, &t.HasMessage,
 		&t.MayHaveChanged, &t.InChord, &t.LeftOut, &t.HasAgent, &t.IsControlled)
 }
 

@@ -38,6 +38,7 @@ func (s *Stream) decode(e *Heard) (ingestEvent, bool) {
 	defer doc.Release()
 	s.decoder.now = e.Arrived
 	ev, ok := s.decoder.decode(doc.Root())
+	ev.hasSteps = e.HasSteps
 	ev.nameMayBeLabel = e.Type == celeryevent.TaskReceived && e.RegisteredName == ""
 	ev.isLaterAttempt = e.Retries > 0
 	return ev, ok

@@ -26,10 +26,15 @@ func (w *streamWorker) fateOf(t *watchedTask) (reason string, isCertain bool) {
 		return notActive, isCertain
 	case slices.ContainsFunc(owners, (*streamProcess).isConnected):
 		return "", isCertain
-	case slices.ContainsFunc(owners, func(p *streamProcess) bool { return p.end == agent.EndShutdown }):
+	case slices.ContainsFunc(owners, func(p *streamProcess) bool { return p.end == agent.EndShutdown && !w.hasReplaced(p) }):
 		return workerStopping, isCertain
 	}
 	return workerGone, isCertain
+}
+
+// hasReplaced reports whether another process of the worker's name has started since this one was last heard.
+func (w *streamWorker) hasReplaced(p *streamProcess) bool {
+	return slices.ContainsFunc(w.processes, func(o *streamProcess) bool { return o.startedAt.After(p.heardAt) })
 }
 
 // hasDropped reports whether the process has said since the task's start that it does not run it.
@@ -50,7 +55,7 @@ func (w *streamWorker) markOf(t *watchedTask, now time.Time) lossMark {
 		if !isCertain || reason != notActive && (reason != "" || m.reason != workerGone) {
 			return m
 		}
-	case reason == workerGone && m.reason == workerStopping, reason == workerStopping && !m.lostAt.IsZero():
+	case reason == workerGone && m.reason == workerStopping && !isCertain, reason == workerStopping && !m.lostAt.IsZero():
 		return m
 	}
 	if reason == "" {

@@ -2,7 +2,6 @@ package task
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"signalbox/appliance/agent"
@@ -109,10 +108,9 @@ func (s *Stream) weighReading(ctx context.Context) error {
 
 // meaningOfSilence calls a process busy only if it may have a solo pool, which announces a task when that has ended.
 func (s *Stream) meaningOfSilence(w *streamWorker, p *streamProcess, now time.Time) agent.EndReason {
-	isReplaced := slices.ContainsFunc(w.processes, func(o *streamProcess) bool { return o.startedAt.After(p.heardAt) })
 	mayBeSolo := !p.isConcurrent && (w.answer.pool == "" || w.answer.pool == "solo")
 	switch {
-	case s.connections.count == nil, s.connections.closedAt.After(p.heardAt), isReplaced, now.Sub(p.heardAt) >= maxSilence:
+	case s.connections.count == nil, s.connections.closedAt.After(p.heardAt), w.hasReplaced(p), now.Sub(p.heardAt) >= maxSilence:
 		return agent.EndNoHeartbeat
 	case mayBeSolo && s.soloTaskMayRun:
 		return agent.EndBusy

@@ -2,7 +2,7 @@ package task
 
 import "time"
 
-// Role is what is known of the steps that wait for a Celery task. Only its message names them, so only a FailureReport can tell.
+// Role is what is known of the steps that wait for a Celery task. Only its message names them, so only the Python module can tell.
 type Role string
 
 // The roles. They appear in the API.
