@@ -44,7 +44,7 @@ func (s *Server) ListenToCeleryIn(project string) *CeleryBroker {
 	listener := testkit.Must(net.Listen("tcp", "127.0.0.1:0"))
 	s.t.Cleanup(func() { listener.Close() })
 	b := &CeleryBroker{server: s, subscribers: map[net.Conn]bool{},
-		reportStream: reportStream{entries: map[int]string{}, added: make(chan struct{}), reply: ":1"}}
+		reportStream: reportStream{entries: map[int]string{}, added: make(chan struct{}), reply: ":1", testEnded: s.t.Context().Done()}}
 	go func() {
 		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
 			go b.serve(conn)

@@ -17,12 +17,13 @@ import (
 
 // reportStream is the part of a CeleryBroker that an exact retry uses: the Python module's reports, and the lists of tasks.
 type reportStream struct {
-	mu      sync.Mutex
-	entries map[int]string
-	lastID  int
-	added   chan struct{}
-	pushed  [][2]string
-	reply   string
+	mu        sync.Mutex
+	entries   map[int]string
+	lastID    int
+	added     chan struct{}
+	testEnded <-chan struct{}
+	pushed    [][2]string
+	reply     string
 }
 
 // Control lets the server write to the default project's broker.
@@ -109,6 +110,7 @@ func (s *reportStream) read() string {
 		s.mu.Unlock()
 		select {
 		case <-added:
+		case <-s.testEnded:
 		case <-time.After(time.Second):
 		}
 		s.mu.Lock()

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -91,6 +92,7 @@ func newDeployment(t *testing.T, way string) *deployment {
 	if d.agents {
 		r.agent = r.mint(agentName)
 		settings += djangoRecipe(t) + "\n"
+		r.writeFile("signalbox_celery.py", string(testkit.Must(os.ReadFile("../../deploy/signalbox-celery/signalbox_celery.py"))))
 	}
 	r.writeFile("settings.py", settings)
 	r.says(cli.ExitOK, "connected", "brokers set --events=%v --queue celery --url %s", d.stream, d.broker)
