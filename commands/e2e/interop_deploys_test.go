@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -92,7 +91,6 @@ func newDeployment(t *testing.T, way string) *deployment {
 	if d.agents {
 		r.agent = r.mint(agentName)
 		settings += djangoRecipe(t) + "\n"
-		r.writeFile("signalbox_celery.py", string(testkit.Must(os.ReadFile("../../deploy/signalbox-celery/signalbox_celery.py"))))
 	}
 	r.writeFile("settings.py", settings)
 	r.says(cli.ExitOK, "connected", "brokers set --events=%v --queue celery --url %s", d.stream, d.broker)
@@ -126,7 +124,7 @@ func (d *deployment) env(home string) []string {
 	if d.agents {
 		env = d.agentEnv(d.agent, home)
 	}
-	return append(env, "PYTHONPATH="+d.dir, "INTEROP_BROKER="+d.broker)
+	return append(env, "PYTHONPATH="+d.pythonPath(), "INTEROP_BROKER="+d.broker)
 }
 
 // add starts a worker, and returns when it is listed.
@@ -222,7 +220,7 @@ func (d *deployment) disturb(n int) {
 
 func (d *deployment) startTraffic() (stop func()) {
 	cmd := exec.Command(filepath.Join(d.bin, "python"), "deploys.py")
-	cmd.Env, cmd.Dir = append(d.pythonEnv(), "PYTHONPATH="+d.dir, "INTEROP_BROKER="+d.broker), d.tools.source
+	cmd.Env, cmd.Dir = append(d.pythonEnv(), "INTEROP_BROKER="+d.broker), d.tools.source
 	input := testkit.Must(cmd.StdinPipe())
 	testkit.NoError(d.t, cmd.Start())
 	d.t.Cleanup(func() { _ = cmd.Process.Kill() })
