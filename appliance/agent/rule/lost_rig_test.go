@@ -126,7 +126,7 @@ func (c *celery) state(id string) (found string) {
 	for _, state := range task.FilterStates() {
 		list := testkit.Must(c.records().ListBriefs(c.t.Context(), c.project.No, task.Filter{State: state}, agent.Page{Limit: 500}))
 		for _, row := range list.Rows {
-			if row.TaskID == id {
+			if row.TaskID == id && state != task.NotLost { // that filter is a part of "started"
 				found = state
 			}
 		}
