@@ -91,13 +91,13 @@ func TestInteropOneApprovalRepairsAnOutage(t *testing.T) {
 		t.Fatal("the approval failed")
 	}
 
-	var first shape.BulkRetry
+	var newest shape.BulkRetry
 	awaitOutcomes := func(want shape.BulkOutcomes) {
 		r.within(3*patience, fmt.Sprintf("the outcomes are %+v", want), func() (bool, any) {
 			var all struct{ Items []shape.BulkRetry }
 			r.look(&all, "bulk-retries", "list")
-			first = all.Items[len(all.Items)-1]
-			return first.BulkOutcomes == want, first
+			newest = all.Items[0]
+			return newest.BulkOutcomes == want, newest
 		})
 	}
 	awaitOutcomes(shape.BulkOutcomes{Succeeded: total - stubborn, FailedAgain: stubborn})
@@ -107,8 +107,8 @@ func TestInteropOneApprovalRepairsAnOutage(t *testing.T) {
 		t.Errorf("%d pushes, want at most %d", len(pushed), maxPushes)
 	}
 	r.says(cli.ExitOK, fmt.Sprintf("%d tasks are not done", stubborn), "failures show %s", groups.Items[0].ID)
-	r.says(cli.ExitOK, "completed", "bulk-retries start --failed-again-in %s --count %d --yes --wait", first.ID, stubborn)
-	awaitOutcomes(shape.BulkOutcomes{Succeeded: total})
+	r.says(cli.ExitOK, "completed", "bulk-retries start --failed-again-in %s --count %d --yes --wait", newest.ID, stubborn)
+	awaitOutcomes(shape.BulkOutcomes{Succeeded: stubborn})
 	if shown := r.says(cli.ExitOK, "", "failures show %s", groups.Items[0].ID); strings.Contains(string(shown), `"undone"`) {
 		t.Errorf("work is left: %s", shown)
 	}
