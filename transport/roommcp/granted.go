@@ -67,7 +67,7 @@ func (s *Server) addGranted(to *mcp.Server, sessions bool) {
 				return s.callGranted(ctx, t, who, c.callBy(who), p)
 			})
 		}
-		to.AddTool(t.describe(sessions), handler)
+		s.addTool(to, t.describe(sessions), nil, handler)
 	}
 	to.AddReceivingMiddleware(func(next mcp.MethodHandler) mcp.MethodHandler {
 		return func(ctx context.Context, method string, req mcp.Request) (mcp.Result, error) {
@@ -108,10 +108,7 @@ func (s *Server) principal(ctx context.Context, c caller, roomNo int64) (access.
 }
 
 func (s *Server) callGranted(ctx context.Context, t GrantedTool, who caller, from operation.Call, p *mcp.CallToolParamsRaw) (_ any, err error) {
-	c := GrantedCall{Agent: who.agent}
-	if c.Args, err = arguments(p); err != nil {
-		return nil, err
-	}
+	c := GrantedCall{Agent: who.agent, Args: p.Arguments}
 	refusal := fault.New(fault.Forbidden, "this API key may not use %s", t.Name)
 	if who.apiKey == nil {
 		var named string

@@ -59,10 +59,7 @@ func schemaOf(op operation.Info) json.RawMessage {
 // call runs an operation.
 func (s *Server) call(ctx context.Context, op operation.Info, who caller, c operation.Call, p *mcp.CallToolParamsRaw) (out windowed, err error) {
 	out.window = resultWindow{budget: who.budget, repeatable: op.Idempotent}
-	c.Name, c.PageBytes = op.Name, who.budget
-	if c.Args, err = arguments(p); err != nil {
-		return out, err
-	}
+	c.Name, c.Args, c.PageBytes = op.Name, p.Arguments, who.budget
 	if op.Idempotent {
 		if out.window.part, c.Args, err = takeString(c.Args, "part"); err != nil {
 			return out, err

@@ -18,9 +18,10 @@ func (s *Server) newRunMCP() *mcp.Server {
 		Capabilities: &mcp.ServerCapabilities{Tools: &mcp.ToolCapabilities{}}})
 	for _, op := range s.svc.Operations.Operations() {
 		if op.ForRuns {
-			server.AddTool(toolOf(op), s.toolWithoutSession(func(ctx context.Context, who caller, p *mcp.CallToolParamsRaw) (any, error) {
-				return s.call(ctx, op, who, operation.Call{Agent: who.agent}, p)
-			}))
+			s.addTool(server, toolOf(op), op.Erasable,
+				s.toolWithoutSession(func(ctx context.Context, who caller, p *mcp.CallToolParamsRaw) (any, error) {
+					return s.call(ctx, op, who, operation.Call{Agent: who.agent}, p)
+				}))
 		}
 	}
 	s.addGranted(server, false)

@@ -1,7 +1,6 @@
 package roommcp
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -12,7 +11,6 @@ import (
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
 	"signalbox/appliance/kit/fault"
-	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/operation"
@@ -43,7 +41,7 @@ const waitDescription = "Wait for a message addressed to you in any of your room
 
 func (s *Server) addTools(to *mcp.Server) {
 	for _, op := range s.svc.Operations.Operations() {
-		to.AddTool(toolOf(op),
+		s.addTool(to, toolOf(op), op.Erasable,
 			s.tool(func(ctx context.Context, c *session, who caller, p *mcp.CallToolParamsRaw) (any, error) {
 				v, err := s.call(ctx, op, who, c.callBy(who), p)
 				if post, ok := v.value.(operation.Posted); ok && err == nil {
@@ -53,8 +51,8 @@ func (s *Server) addTools(to *mcp.Server) {
 				return v, err
 			}))
 	}
-	to.AddTool(&mcp.Tool{Name: waitTool, Description: waitDescription, InputSchema: waitSchema,
-		Annotations: annotations(operation.Reads)}, s.tool(s.waitForMessages))
+	s.addTool(to, &mcp.Tool{Name: waitTool, Description: waitDescription, InputSchema: waitSchema,
+		Annotations: annotations(operation.Reads)}, nil, s.tool(s.waitForMessages))
 }
 
 func toolOf(op operation.Info) *mcp.Tool {
@@ -164,38 +162,19 @@ func (c *session) callBy(who caller) operation.Call {
 	return operation.Call{Agent: who.agent, ConnectionID: c.id, HasConnection: true, RoomInDoubt: c.roomInDoubt()}
 }
 
-func arguments(p *mcp.CallToolParamsRaw) (json.RawMessage, error) {
-	args := bytes.TrimSpace(p.Arguments)
-	if len(args) == 0 || bytes.Equal(args, []byte("null")) {
-		args = []byte("{}")
-	}
-	// A lone surrogate fails this one call; refusing its HTTP request would make some clients drop the session.
-	if _, err := input.JSON(args); err != nil {
-		return nil, fault.Field("arguments", "%v", err)
-	}
-	return args, nil
-}
-
 func (s *Server) waitForMessages(ctx context.Context, c *session, who caller, p *mcp.CallToolParamsRaw) (any, error) {
 	in := struct {
-		Timeout     *int   `json:"timeout_seconds"`
+		Timeout     int    `json:"timeout_seconds"`
 		Unaddressed bool   `json:"include_unaddressed"`
 		After       *int64 `json:"after"`
-	}{}
-	if len(p.Arguments) > 0 {
-		dec := json.NewDecoder(bytes.NewReader(p.Arguments))
-		dec.DisallowUnknownFields()
-		if err := dec.Decode(&in); err != nil {
-			return nil, fault.Wrap(fault.Invalid, err, "the arguments do not fit the schema: timeout_seconds, include_unaddressed, after")
-		}
+	}{Timeout: defaultWait}
+	if err := decodeArguments(p.Arguments, &in); err != nil {
+		return nil, err
 	}
-	limit, after := defaultWait, int64(-1)
-	if in.Timeout != nil {
-		limit = *in.Timeout
-	}
-	if limit < 0 || limit > longestWait {
+	if in.Timeout < 0 || in.Timeout > longestWait {
 		return nil, fault.Field("timeout_seconds", "must be from 0 to %d", longestWait)
 	}
+	after := int64(-1)
 	if in.After != nil {
 		if after = *in.After; after < 0 {
 			return nil, fault.Field("after", "must not be negative")
@@ -211,7 +190,7 @@ func (s *Server) waitForMessages(ctx context.Context, c *session, who caller, p 
 	}
 	defer held.Release()
 	q := waitQuery{after: after, everything: in.Unaddressed, budget: who.budget}
-	d, err := c.wait(held.Context(), held, q, time.Duration(limit)*time.Second)
+	d, err := c.wait(held.Context(), held, q, time.Duration(in.Timeout)*time.Second)
 	if err != nil {
 		return nil, cmp.Or(held.Lost(), err)
 	}

@@ -49,7 +49,7 @@ func TestRoomsByName(t *testing.T) {
 	}
 	h.refused("post_message", map[string]any{"room_id": "nest", "body": "x"}, "not a member")
 	h.refused("list_participants", map[string]any{"room_id": "nest"}, "not a member")
-	h.refused("post_message", map[string]any{"room_id": "", "body": "x"}, "none is called")
+	h.refused("post_message", map[string]any{"room_id": "lair", "body": "x"}, "none is called")
 	r.newRoom("den", "fox")
 	h.refused("post_message", map[string]any{"room_id": "den", "body": "x"}, "2 rooms are called")
 }

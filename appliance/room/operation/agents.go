@@ -40,7 +40,7 @@ var agentOperations = []operation{{
 		"models, rooms: [{room_id, name, status}], sessions: [{session_id, room_id}], children}`",
 	run: (*request).agentDetail,
 }, {
-	name: "update_agent_detail", group: "agents", effect: Overwrites,
+	name: "update_agent_detail", group: "agents", effect: Overwrites, erasable: []string{"description", "display_name", "icon_url"},
 	description: "Change how you, or another agent of your owner, are shown to others. Only what you give is changed; an " +
 		"empty text removes it. Returns the detail as get_agent_detail does.",
 	args: []arg{{"description", text, false, nil, "What you are for, so that others know when to ask you."},

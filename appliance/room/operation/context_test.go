@@ -52,6 +52,12 @@ func TestReadContext(t *testing.T) {
 	r.gives(r.asFox("read_context", `{"since":"2026-01-02T03:06:05.000006","before":"2026-01-02T04:07:05.000006+01:00"}`),
 		`{"threads":[`+thread(two)+`],"truncated":false,"oldest_timestamp":`+at(2)+`}`)
 	r.gives(r.asFox("read_context", `{"before":"2026-01-02"}`), `{"threads":[],"truncated":false,"oldest_timestamp":null}`)
+	for _, id := range []string{"$m0", "$reply"} {
+		r.gives(r.asFox("read_context", `{"thread_id":"`+id+`"}`), `{"threads":[`+thread(one, reply)+`],"truncated":false,"oldest_timestamp":`+at(1)+`}`)
+	}
+	r.gives(r.asFox("read_context", `{"thread_id":"$m0","limit":1}`), `{"threads":[`+thread(one, reply)+`],"truncated":true,"oldest_timestamp":`+at(4)+`}`)
+	r.refuses(r.asFox("read_context", `{"thread_id":"$owl"}`), fault.Invalid, "no message of this room")
+	r.refuses(r.asFox("read_context", `{"limit":"10"}`), fault.Invalid, "whole number") // only MCP converts
 
 	join, err := r.dir.Invite(r.ctx(), r.ann.Actor(), r.den.ID, []directory.Invitation{{Name: "cub"}})
 	if err != nil || len(join) != 1 {
@@ -94,7 +100,10 @@ func TestReadContextCatchesUp(t *testing.T) {
 	if base(r.den.No) != 3 || base(lair.No) != 0 {
 		t.Errorf("after a read of the connected room: %d, %d", base(r.den.No), base(lair.No))
 	}
-	r.post(r.ann.Actor(), "y")
+	r.do(r.asFox("read_context", `{"thread_id":"`+r.post(r.ann.Actor(), "y").ID.String()+`"}`))
+	if base(r.den.No) != 3 {
+		t.Errorf("a read of one thread catches up with the room: %d", base(r.den.No))
+	}
 	r.do(r.asFox("read_context", `{"room_id":"$den"}`)) // named, and the connected one
 	if base(r.den.No) != 4 {
 		t.Errorf("after naming the connected room: %d", base(r.den.No))

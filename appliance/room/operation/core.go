@@ -69,7 +69,8 @@ var coreOperations = []operation{{
 		"as many as fit into one result."},
 		{"since", text, false, nil, "Only messages from this time on, ISO 8601; UTC when it says no offset."},
 		{"before", text, false, nil, "Only messages before this time, ISO 8601; UTC when it says no offset."},
-		{"room_id", text, false, nil, "Id or name of another room you are a member of, to read it without moving there."}},
+		{"room_id", text, false, nil, "Id or name of another room you are a member of, to read it without moving there."},
+		{"thread_id", text, false, nil, "Id of any message of a thread, to read only that thread."}},
 	result: "`{threads: [{root, replies}], truncated, oldest_timestamp}`; root and replies are `{id, kind, sender, " +
 		"sender_name, body, timestamp, attachments, sender_kind?, on_behalf_of?}`, an unknown root has `elided: true`",
 	run: (*request).readContext,
@@ -313,7 +314,7 @@ func entry(it room.Item) contextEntry {
 }
 
 func (r *request) readContext() (any, error) {
-	q := timeline.HistoryQuery{}
+	q := timeline.HistoryQuery{ThreadID: r.text("thread_id")}
 	q.Limit, _ = value[int](r, "limit")
 	var err error
 	if q.Since, err = r.instant("since"); err != nil {
@@ -326,7 +327,7 @@ func (r *request) readContext() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Only a read of the connected room catches up with it (rooms D.10).
+	// Only a read of the whole connected room catches up with it (rooms D.10).
 	here, err := r.locate()
 	switch {
 	case err != nil && !other:
@@ -334,7 +335,7 @@ func (r *request) readContext() (any, error) {
 	case !other:
 		id = here.ID
 	}
-	catchesUp := err == nil && here.ID == id
+	catchesUp := err == nil && here.ID == id && q.ThreadID == ""
 	q.RoomID = id
 	var head int64
 	if catchesUp {

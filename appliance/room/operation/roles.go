@@ -41,7 +41,7 @@ var roleOperations = []operation{{
 		{"instructions", text, false, "", "What whoever holds it is told."}},
 	result: "`{status, name, exclusive, instructions}`", run: (*request).defineRole,
 }, {
-	name: "edit_role", group: "roles", effect: Overwrites, bound: true,
+	name: "edit_role", group: "roles", effect: Overwrites, erasable: []string{"instructions"}, bound: true,
 	description: "Change a role of the room you are connected to. Only what you give is changed; a new name ends the " +
 		"leases of those who hold it." + ownerNote + " Returns {status, name, exclusive, instructions}.",
 	aliases: map[string]string{"name": "role"},

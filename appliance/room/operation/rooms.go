@@ -54,7 +54,7 @@ var roomOperations = []operation{{
 	result: "`{id, name, transport_room_id, matrix_room_id, caller_is_member, failed_attachments: [{reference_id, error}]}`",
 	run:    (*request).createRoom,
 }, {
-	name: "update_room", group: "rooms", effect: Overwrites,
+	name: "update_room", group: "rooms", effect: Overwrites, erasable: []string{"description", "instructions", "group_name"},
 	description: "Change a room's name, description, instructions or settings. Only what you give is changed. This is for its " +
 		"owner and managers." + ownerNote +
 		" Returns the room as get_room_detail does, without its participants.",

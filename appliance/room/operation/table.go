@@ -89,6 +89,7 @@ type operation struct {
 	name, group, description string
 	args                     []arg
 	aliases                  map[string]string // by argument: another name for it, which schemas do not show
+	erasable                 []string          // arguments for which an empty text removes the stored value
 	result                   string            // for the documentation
 	effect                   Effect
 	// bound operations act in the agent's room that room_id names, else in the one that the call is bound to (rooms H.2).
@@ -141,8 +142,9 @@ type Info struct {
 	InputSchema              json.RawMessage // a JSON schema of type object
 	RoomBound                bool            // acts in the room that the call is bound to (rooms H.2)
 	Effect                   Effect
-	ForRuns                  bool // a run token may call it
-	Idempotent               bool // it can be called again just to get its result
+	ForRuns                  bool     // a run token may call it
+	Idempotent               bool     // it can be called again just to get its result
+	Erasable                 []string // arguments for which an empty text removes the stored value
 }
 
 // Operations lists the table in its order.
@@ -150,7 +152,8 @@ func (t *Table) Operations() []Info {
 	list := make([]Info, len(operations))
 	for i := range operations {
 		op := &operations[i]
-		list[i] = Info{op.name, op.group, op.description, op.schema(), op.bound, op.effect, op.forRuns, op.idempotent || op.effect == Reads}
+		list[i] = Info{op.name, op.group, op.description, op.schema(), op.bound, op.effect, op.forRuns,
+			op.idempotent || op.effect == Reads, op.erasable}
 	}
 	return list
 }

@@ -185,7 +185,7 @@ var documentOperations = []operation{{
 	result: "`{document_id, status, id, name, description, instructions, scope, created_by_agent_id, size}`",
 	run:    (*request).createDocument,
 }, {
-	name: "update_room_document", group: "documents", effect: Overwrites,
+	name: "update_room_document", group: "documents", effect: Overwrites, erasable: []string{"content", "description", "instructions"},
 	description: "Change a document that you made, or any in a room you may write to. Only what you give is changed; " +
 		"content replaces the whole text. Returns it without its content.",
 	args: []arg{

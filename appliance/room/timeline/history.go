@@ -21,10 +21,11 @@ const (
 
 // HistoryQuery asks for a part of a room's history (rooms H.5).
 type HistoryQuery struct {
-	RoomID uuid.UUID
-	Limit  int        // entries, clamped to 1…MaxHistory; fewer come where they are large (MaxReadBytes)
-	Since  *time.Time // included
-	Before *time.Time // not included
+	RoomID   uuid.UUID
+	ThreadID string     // of any message of the only thread to read; "": the whole room
+	Limit    int        // entries, clamped to 1…MaxHistory; fewer come where they are large (MaxReadBytes)
+	Since    *time.Time // included
+	Before   *time.Time // not included
 }
 
 // History is the newest part of what was asked for.
@@ -92,7 +93,11 @@ func window(tx store.Reader, spot Spot, q HistoryQuery, limit int) (entries []ro
 			return nil, false, err
 		}
 	}
-	entries, truncated, err = selectEntries(tx, spot.RoomNo, from, downTo, limit)
+	root, err := threadRoot(tx, spot.RoomNo, q.ThreadID)
+	if err != nil {
+		return nil, false, err
+	}
+	entries, truncated, err = selectEntries(tx, spot.RoomNo, root.no, from, downTo, limit)
 	slices.Reverse(entries)
 	return entries, truncated, err
 }

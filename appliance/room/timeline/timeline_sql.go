@@ -228,8 +228,12 @@ func selectForward(tx store.Reader, roomNo, after int64, limit int) ([]room.Item
 }
 
 // selectEntries returns items of a room from one position down to another, both included, newest first. Commands are no part
-// of the history (rooms H.5).
-func selectEntries(tx store.Reader, roomNo, from, downTo int64, limit int) (items []room.Item, more bool, err error) {
+// of the history (rooms H.5). A threadNo other than 0 keeps to that thread.
+func selectEntries(tx store.Reader, roomNo, threadNo, from, downTo int64, limit int) (items []room.Item, more bool, err error) {
+	if threadNo != 0 {
+		return queryPage(tx, limit, `WHERE (i.item_no = ?1 OR i.thread_root_no = ?1) AND i.position BETWEEN ?2 AND ?3 AND i.kind <> 'command'
+			ORDER BY i.item_no DESC`, threadNo, downTo, from)
+	}
 	return queryPage(tx, limit, `WHERE i.room_no = ? AND i.position BETWEEN ? AND ? AND i.kind <> 'command'
 		ORDER BY i.position DESC`, roomNo, downTo, from)
 }
