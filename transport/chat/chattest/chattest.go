@@ -21,6 +21,7 @@ type Peer interface {
 	Upload(name string, content []byte) (id string)
 	Edit(id, text string)
 	Delete(id string)
+	React(id, emoji string)
 	// RemoveSomebody has a new account join the channel, and removes it.
 	RemoveSomebody() (userID string)
 	// Messages lists what the person sees, oldest first: with replies and edits, without deleted messages.
@@ -122,10 +123,14 @@ func (in *Inbox) All() chat.Batch {
 
 // CameTogether reports whether the first batch with one post also had another.
 func (in *Inbox) CameTogether(id, otherID string) bool {
+	return in.cameWith(id, is(chat.Posted, otherID))
+}
+
+func (in *Inbox) cameWith(id string, other func(chat.Event) bool) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	at := slices.IndexFunc(in.batches, func(b chat.Batch) bool { return slices.ContainsFunc(b.Events, is(chat.Posted, id)) })
-	return at >= 0 && slices.ContainsFunc(in.batches[at].Events, is(chat.Posted, otherID))
+	return at >= 0 && slices.ContainsFunc(in.batches[at].Events, other)
 }
 
 // Subscriptions continues after what is stored.

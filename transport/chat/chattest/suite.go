@@ -28,6 +28,7 @@ func Run(t *testing.T, open func(*testing.T) World) {
 		"failed commit": (*scene).failedCommit,
 		"deletions":     (*scene).deletions,
 		"removal":       (*scene).removal,
+		"reactions":     (*scene).reactions,
 		"send once":     (*scene).sendOnce,
 		"mentions":      (*scene).mentions,
 		"long text":     (*scene).longText,
@@ -175,6 +176,30 @@ func (s *scene) removal() {
 	s.inbox.Await(s, chat.Posted, s.Peer.Post("", "done"))
 	e := s.inbox.All().Events[0]
 	s.check("who was removed", e.Kind == chat.Removed && e.Sender.ID == leaver && e.MessageID != "", e)
+}
+
+func (s *scene) reactions() {
+	stop := s.inbox.Listen(s, s.Service)
+	liked, order := s.Peer.Post("", "nice"), s.Peer.Post("", "deploy")
+	live, missed := s.text(order, "queued"), s.text(order, "running")
+	liveID, missedID := s.send(live), s.send(missed)
+	s.Peer.React(liked, "👍")
+	s.Peer.React(order, "🛑")
+	s.Peer.React(liveID, "🛑")
+	e := s.inbox.Await(s, chat.StopReaction, order)
+	s.check("a reaction", e.Sender.ID == s.Peer.UserID() && e.Sender.Name != "" && e.ReactionID != "" && e.Key == uuid.Nil, e)
+	e = s.inbox.Await(s, chat.StopReaction, liveID)
+	s.check("one to the account's message", e.Key == live.Key, e)
+	stop()
+
+	late := s.Peer.Post("", "deploy again")
+	s.Peer.React(late, "🛑")
+	s.Peer.React(missedID, "🛑")
+	s.inbox.Listen(s, s.Service)
+	s.check("a missed one comes with its message", s.inbox.cameWith(late, is(chat.StopReaction, late)), s.inbox.All())
+	e = s.inbox.Await(s, chat.StopReaction, missedID)
+	s.check("a missed one in a thread", e.Key == missed.Key && e.Sender.ID == s.Peer.UserID(), e)
+	s.check("no other reaction", !slices.ContainsFunc(s.inbox.All().Events, is(chat.StopReaction, liked)), s.inbox.All())
 }
 
 func (s *scene) catchUp() {

@@ -11,9 +11,10 @@ import (
 )
 
 const (
-	htmlFormat = "org.matrix.custom.html"
-	relThread  = "m.thread"
-	relReplace = "m.replace"
+	htmlFormat    = "org.matrix.custom.html"
+	relThread     = "m.thread"
+	relReplace    = "m.replace"
+	relAnnotation = "m.annotation"
 )
 
 type event struct {
@@ -65,6 +66,7 @@ type content struct {
 type relation struct {
 	Type        string `json:"rel_type,omitempty"`
 	ID          string `json:"event_id,omitempty"`
+	Emoji       string `json:"key,omitempty"`
 	FallingBack bool   `json:"is_falling_back,omitempty"`
 	ReplyTo     struct {
 		ID string `json:"event_id"`
@@ -87,7 +89,7 @@ func (e event) removesMember() bool {
 		(now == "ban" && before != "ban" || now == "leave" && before == "join")
 }
 
-// convert is not ok for what a room has no equivalent of, such as a reaction, nor for a message that is deleted already.
+// convert is not ok for what a room has no equivalent of, such as most reactions, nor for a message that is deleted already.
 func (e event) convert() (out chat.Event, ok bool) {
 	c := e.Content
 	out = chat.Event{Kind: chat.Posted, MessageID: e.ID, At: time.UnixMilli(e.Timestamp), Age: e.age(),
@@ -103,6 +105,10 @@ func (e event) convert() (out chat.Event, ok bool) {
 		return out, out.MessageID != ""
 	case e.Unsigned.Redacted != nil:
 		return out, false
+	case e.Type == "m.reaction":
+		out.Kind, out.MessageID, out.ReactionID = chat.StopReaction, c.Relation.ID, e.ID
+		emoji := strings.TrimSuffix(c.Relation.Emoji, "\ufe0f") // some clients add a variation selector
+		return out, c.Relation.Type == relAnnotation && out.MessageID != "" && emoji == "🛑"
 	case unreadableTypes[e.Type] != "":
 		out.Unreadable = unreadableTypes[e.Type]
 		return out, c.Relation.Type != relReplace

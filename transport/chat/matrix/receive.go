@@ -238,6 +238,11 @@ func (r receiver) add(ctx context.Context, b *chat.Batch, events []event) error 
 				return err
 			}
 		}
+		if e.Kind == chat.StopReaction {
+			if err := r.readTarget(ctx, b.ChannelID, &e); err != nil {
+				return err
+			}
+		}
 		if names[e.Sender.ID] == "" {
 			name, err := r.state(ctx, b.ChannelID, "m.room.member", e.Sender.ID, "displayname")
 			if err != nil && !refused(err, http.StatusForbidden) {
@@ -249,6 +254,18 @@ func (r receiver) add(ctx context.Context, b *chat.Batch, events []event) error 
 		b.Events = append(b.Events, e)
 	}
 	return nil
+}
+
+// readTarget completes a reaction with what only its message shows. The reaction counts even if that cannot be read.
+func (r receiver) readTarget(ctx context.Context, roomID string, e *chat.Event) error {
+	target, err := r.event(ctx, roomID, e.MessageID)
+	if refused(err, http.StatusForbidden) || refused(err, http.StatusBadRequest) {
+		return nil
+	}
+	if target.Sender == r.accountID {
+		e.Key, _ = uuid.Parse(target.Content.Key) // a deleted message has none
+	}
+	return err
 }
 
 // Current implements chat.EditDeleter.

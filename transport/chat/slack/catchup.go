@@ -100,6 +100,10 @@ func (r *receiver) catchUpChannel(ctx context.Context, id string, from reading) 
 	if len(r.fetched) > maxHistory {
 		clear(r.fetched)
 	}
+	reactions, err := r.reactions(ctx, id, messages)
+	if err != nil {
+		return err
+	}
 	for _, e := range events {
 		if e.Kind == chat.Posted {
 			r.fetched[id+e.MessageID] = true
@@ -110,7 +114,7 @@ func (r *receiver) catchUpChannel(ctx context.Context, id string, from reading) 
 			c.noteSent(messages[ts])
 		}
 	}
-	if err := r.deliver(ctx, id, slices.Concat(events, deletions, r.fileDeletions(id, messages), leftOver)); err != nil {
+	if err := r.deliver(ctx, id, slices.Concat(events, reactions, deletions, r.fileDeletions(id, messages), leftOver)); err != nil {
 		return err
 	}
 	batch := chat.Batch{ChannelID: id}
@@ -119,7 +123,7 @@ func (r *receiver) catchUpChannel(ctx context.Context, id string, from reading) 
 	case cut:
 		batch.Gap = fmt.Sprintf("Only the last %d messages since %s were fetched from Slack.", len(history), since)
 	case from.wasOffline && len(history)+len(from.copies) > 0 && r.self.now.Sub(timeOf(c.Read)) > retryWindow:
-		batch.Gap = "New messages since " + since + " were fetched, but Slack cannot replay edits, deletions and replies that concern " +
+		batch.Gap = "New messages since " + since + " were fetched, but Slack cannot replay edits, deletions, reactions and replies that concern " +
 			"older messages. If you deleted one meanwhile, check that it is gone in Signalbox too."
 	}
 	if noThreads && !c.threadGapAnnounced {

@@ -43,6 +43,8 @@ func (r *receiver) changesIn(e *message) (changes []change) {
 		for id := range r.cursors {
 			changes = append(changes, change{Kind: chat.FileDeleted, File: e.FileID, At: at, channelID: id})
 		}
+	case e.Type == "reaction_added" && e.Item != nil && r.cursors[e.Item.Channel] != nil && r.isStop(e.Reaction, e.User):
+		changes = []change{{Kind: chat.StopReaction, ID: e.Item.Timestamp, User: e.User, At: at, channelID: e.Item.Channel}}
 	case r.cursors[e.Channel] == nil:
 	case e.Type == "member_left_channel" && e.User != r.self.UserID:
 		changes = []change{{Kind: chat.Removed, ID: e.User + " left " + at, User: e.User, At: at, channelID: e.Channel}}

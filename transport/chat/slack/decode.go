@@ -33,7 +33,11 @@ type message struct {
 	Attachments []attachment
 	Blocks      []block
 	Files       []sharedFile
-	Metadata    struct {
+	Reactions   []struct {
+		Name  string
+		Users []string
+	}
+	Metadata struct {
 		Payload struct{ Key string } `json:"event_payload"`
 	}
 
@@ -42,6 +46,8 @@ type message struct {
 	FileID           string   `json:"file_id"`
 	SubMessage       *message `json:"message"`
 	PreviousMessage  *message `json:"previous_message"`
+	Reaction         string
+	Item             *message // that was reacted to
 }
 
 type sharedFile struct {

@@ -10,12 +10,15 @@ import (
 	"signalbox/appliance/kit/truncate"
 )
 
+// reactionScope is optional, since an app that was made from an earlier manifest lacks it.
+const reactionScope = "reactions:read"
+
 var (
 	botScopes = []string{"channels:history", "channels:join", "channels:read", "chat:write", "chat:write.customize", "files:read",
 		"files:write", "groups:history", "groups:read", "metadata.message:read", "users:read"}
 	// channelEvents end the bot's access to a channel.
 	channelEvents = []string{"channel_archive", "channel_left", "group_archive", "group_left"}
-	botEvents     = slices.Concat(channelEvents, []string{"file_deleted", "member_left_channel", "message.channels", "message.groups"})
+	botEvents     = slices.Concat(channelEvents, []string{"file_deleted", "member_left_channel", "message.channels", "message.groups", "reaction_added"})
 
 	notInBotName = regexp.MustCompile(`[^a-z0-9._-]+`)
 )
@@ -28,7 +31,7 @@ func Manifest(name string) string {
 	manifest, _ := json.MarshalIndent(object{ // strings and booleans always encode
 		"display_information": object{"name": name, "description": "Bridges channels to Signalbox rooms"},
 		"features":            object{"bot_user": object{"display_name": cmp.Or(bot, "signalbox"), "always_online": true}},
-		"oauth_config":        object{"scopes": object{"bot": botScopes}},
+		"oauth_config":        object{"scopes": object{"bot": slices.Concat(botScopes, []string{reactionScope})}},
 		"settings": object{
 			"event_subscriptions":    object{"bot_events": botEvents},
 			"socket_mode_enabled":    true,

@@ -69,11 +69,13 @@ func (r *receiver) forgetPostponed(envelopeID string) {
 // isLeftOver reports whether a postponed change is from an earlier call of Receive.
 func (c change) isLeftOver() bool { return c.envelopeID == "" }
 
-// resume extends a catch-up to the posts and edits that were left over, and returns the other changes.
+// resume extends a catch-up to the posts, edits and reactions that were left over, and returns the other changes.
 func (r *receiver) resume(c *cursor, from *reading) (events []chat.Event) {
 	for _, p := range c.Postponed {
 		switch {
 		case !p.isLeftOver():
+		case p.Kind == chat.StopReaction:
+			from.threads = append(from.threads, p.ID)
 		case !p.hasContent():
 			events = append(events, r.bareEvent(p))
 		default:

@@ -21,7 +21,7 @@ type receiver struct {
 	inbox   chat.Inbox
 	self    account
 	cursors map[string]*cursor // by channel
-	fetched map[string]bool    // channel and id of the recent posts and deleted files that were read from the history
+	fetched map[string]bool    // channel and id of the recent posts, reactions and deleted files that were read from the history
 	socket  *websocket.Conn    // the newest
 	frames  chan frame
 	waiting []*frame // taken from frames and not handled yet, or being handled
@@ -152,9 +152,12 @@ func (r *receiver) handleEvent(ctx context.Context, f *frame) error {
 	}
 	for _, c := range r.changesIn(e) {
 		var err error
-		if c.hasContent() {
+		switch {
+		case c.hasContent():
 			err = r.deliverContent(ctx, c, f.Retry > 0)
-		} else {
+		case c.Kind == chat.StopReaction:
+			err = r.deliverReaction(ctx, c)
+		default:
 			err = r.store(ctx, c.channelID, r.bareEvent(c))
 		}
 		if err != nil {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/appliance/room/bridge/chat"
 	"signalbox/transport/chat/chattest"
 	"signalbox/transport/chat/slack"
 	"signalbox/transport/chat/slack/slacktest"
@@ -20,6 +21,19 @@ func TestSuite(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAnAppWithoutTheScopeForReactionsKeepsWorking(t *testing.T) {
+	p := newPeer(t, false)
+	p.mock.RevokeScope("reactions:read")
+	s := newService(t, p.mock.Options())
+	_, err := s.Identify(t.Context())
+	testkit.NoError(t, err)
+	inbox := chattest.NewInbox(testkit.Must(s.Join(t.Context(), "#ops")))
+	inbox.Listen(t, s)
+	order := p.Post("", "deploy")
+	p.React(order, "🛑")
+	inbox.Await(t, chat.Posted, p.Post(order, "!stop"))
 }
 
 func newService(t *testing.T, o slack.Options) *slack.Service {
@@ -50,6 +64,10 @@ func (p peer) Delete(id string)                   { p.mock.Delete(p.channel, id)
 
 func (p peer) Post(threadID, text string) string {
 	return p.mock.Post(p.channel, slacktest.Message{UserID: p.user, ThreadID: threadID, Text: text})
+}
+
+func (p peer) React(id, emoji string) {
+	p.mock.React(p.channel, id, p.user, map[string]string{"🛑": "octagonal_sign", "👍": "+1"}[emoji])
 }
 
 func (p peer) RemoveSomebody() string {

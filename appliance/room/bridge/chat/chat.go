@@ -109,6 +109,8 @@ const (
 	// Removed says that Sender was removed from the channel, or at a service that cannot tell the difference, has left it.
 	// MessageID identifies the event.
 	Removed EventKind = "removed"
+	// StopReaction says that Sender has reacted to MessageID with 🛑. Other reactions are not delivered.
+	StopReaction EventKind = "stop reaction"
 )
 
 // Event is something that a user did in a channel.
@@ -127,6 +129,10 @@ type Event struct {
 	Files     []File
 	// Unreadable says why a post's content cannot be carried. It quotes nothing of it.
 	Unreadable string
+	// ReactionID tells a reaction from one that its sender has removed before. It is "" if the service shows only that there is one.
+	ReactionID string
+	// Key is set if the message that was reacted to is the account's, since the response to Send may have been lost.
+	Key uuid.UUID
 }
 
 // Mention ties a piece of a text, such as "@ann", to an account.

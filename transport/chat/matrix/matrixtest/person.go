@@ -118,6 +118,11 @@ func (p *Person) SendEdit(id, text string) string {
 // Delete implements chattest.Peer.
 func (p *Person) Delete(id string) { p.InRoom("PUT", "/redact/"+id+"/"+uuid.NewString(), Object{}) }
 
+// React implements chattest.Peer.
+func (p *Person) React(id, emoji string) {
+	p.InRoom("PUT", "/send/m.reaction/"+uuid.NewString(), Object{"m.relates_to": Object{"rel_type": "m.annotation", "event_id": id, "key": emoji}})
+}
+
 // RemoveSomebody implements chattest.Peer.
 func (p *Person) RemoveSomebody() string {
 	leaver := (&Server{URL: p.url}).Register(p.t, "leaver"+uuid.NewString()[:8])

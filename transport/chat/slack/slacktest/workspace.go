@@ -17,9 +17,10 @@ type Message struct {
 	Unfurls      bool           // Slack would fetch its links
 	Fields       map[string]any // further ones, as another app sends them
 
-	edited   string
-	deleted  bool
-	metadata object
+	edited    string
+	deleted   bool
+	metadata  object
+	reactions map[string][]string // users by the emoji's name
 }
 
 type channel struct {
@@ -140,6 +141,21 @@ func (s *Server) Delete(channelID, id string) {
 	s.delete(c, c.message(id))
 }
 
+// React adds a user's reaction, such as "octagonal_sign". Only an app with the scope reactions:read gets its event.
+func (s *Server) React(channelID, id, userID, name string) {
+	defer s.lock()()
+	c := s.channel(channelID)
+	m := c.message(id)
+	if m.reactions == nil {
+		m.reactions = map[string][]string{}
+	}
+	m.reactions[name] = append(m.reactions[name], userID)
+	if c.member && slices.Contains(s.scopes, "reactions:read") {
+		s.publish("reaction_added", object{"type": "reaction_added", "user": userID, "reaction": name, "item_user": m.UserID,
+			"item": object{"type": "message", "channel": c.id, "ts": id}, "event_ts": s.newTimestamp()})
+	}
+}
+
 // Messages lists a channel with its replies, oldest first.
 func (s *Server) Messages(channelID string) (messages []Message) {
 	defer s.lock()()
@@ -213,6 +229,13 @@ func (s *Server) encode(c *channel, m *Message, allMetadata bool) object {
 		o["metadata"] = m.metadata
 	} else if m.metadata != nil {
 		o["metadata"] = object{"event_type": m.metadata["event_type"]}
+	}
+	var reactions []object
+	for name, users := range m.reactions {
+		reactions = append(reactions, object{"name": name, "users": users, "count": len(users)})
+	}
+	if reactions != nil {
+		o["reactions"] = reactions
 	}
 	var files []object
 	for _, f := range m.Files {
