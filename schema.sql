@@ -656,7 +656,8 @@ CREATE TABLE room_agents (
   holes            INTEGER NOT NULL DEFAULT 0 CHECK (holes >= 0), -- numbers missing from oldest retained event to last issued
   key_set_at       INTEGER NOT NULL,
   created_at       INTEGER NOT NULL,
-  updated_at       INTEGER NOT NULL
+  updated_at       INTEGER NOT NULL,
+  watched          INTEGER CHECK (watched IN (0, 1)) -- being offline needs attention; NULL: nobody has chosen
 ) STRICT;
 
 CREATE INDEX room_agents_owner ON room_agents (owner_no);

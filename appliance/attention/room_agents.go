@@ -10,7 +10,7 @@ import (
 	"signalbox/appliance/room/connection"
 )
 
-// offlineRoomAgents finds the agents that are meant to be always on and are not connected. Each has a case in each of its rooms,
+// offlineRoomAgents finds the agents that are watched and are not connected. Each has a case in each of its rooms,
 // because a rule's owner may be able to read only some of them. The first stands for the others.
 func (v survey) offlineRoomAgents() error {
 	agents, err := v.watchedRoomAgents()
@@ -21,13 +21,13 @@ func (v survey) offlineRoomAgents() error {
 }
 
 func (v survey) watchedRoomAgents() ([]roomAgent, error) {
-	agents, err := selectAlwaysOnAgents(v.tx)
+	agents, err := selectWatchedAgents(v.tx)
 	return slices.DeleteFunc(agents, func(a roomAgent) bool { return !v.isWatched(a) }), err
 }
 
 // isWatched leaves out an agent that is not known to have connected: it may be a script that only posts.
 func (v survey) isWatched(a roomAgent) bool {
-	if !a.isAlwaysOn {
+	if !a.wantsWatch {
 		return false
 	}
 	isReported := slices.ContainsFunc(v.reported(condition.RoomAgentOffline), func(x notify.Subject) bool { return linked(x, agentLink) == a.id })
@@ -159,8 +159,8 @@ func (v survey) endOfflineRoomAgent(_ notify.Subject, _ liveRoom, a roomAgent) (
 	switch {
 	case isOnline:
 		return recovered(a.program()+" is back", ""), err
-	case a.isAlwaysOn:
+	case a.wantsWatch:
 		return notify.Ending{}, err
 	}
-	return removed("", "The agent is no longer meant to be always on. It is still not connected."), err
+	return removed("", "The agent is no longer watched. It is still not connected."), err
 }

@@ -17,24 +17,24 @@ type roomAgent struct {
 	name    string
 	hasRuns bool // queued for its runner
 
-	isAlwaysOn, hasRunner, isSuspended bool
+	wantsWatch, hasRunner, isSuspended bool
 	hasReceipts                        bool // mentions that an MCP host took and has not answered
 }
 
 // sqlRoomAgent selects the fields of a roomAgent from room_agents a.
-const sqlRoomAgent = `SELECT a.room_agent_no, a.id, a.name, a.connection_model = 'always_on',
+const sqlRoomAgent = `SELECT a.room_agent_no, a.id, a.name, ` + room.AgentWatchedSQL + ` AS wants_watch,
 	EXISTS (SELECT 1 FROM room_runners n WHERE n.room_agent_no = a.room_agent_no),
 	EXISTS (SELECT 1 FROM people p WHERE p.person_no = a.owner_no AND p.agents_suspended),
 	EXISTS (SELECT 1 FROM room_receipts t WHERE t.room_agent_no = a.room_agent_no),
 	EXISTS (SELECT 1 FROM room_runs r WHERE r.room_agent_no = a.room_agent_no AND r.state = 'queued') AS has_runs FROM room_agents a `
 
 func scanRoomAgent(row *store.Row) (a roomAgent, err error) {
-	err = row.Scan(&a.no, &a.id, &a.name, &a.isAlwaysOn, &a.hasRunner, &a.isSuspended, &a.hasReceipts, &a.hasRuns)
+	err = row.Scan(&a.no, &a.id, &a.name, &a.wantsWatch, &a.hasRunner, &a.isSuspended, &a.hasReceipts, &a.hasRuns)
 	return a, err
 }
 
-func selectAlwaysOnAgents(tx store.Reader) ([]roomAgent, error) {
-	return store.All(tx, scanRoomAgent, sqlRoomAgent+`WHERE a.connection_model = 'always_on'`)
+func selectWatchedAgents(tx store.Reader) ([]roomAgent, error) {
+	return store.All(tx, scanRoomAgent, sqlRoomAgent+`WHERE wants_watch`)
 }
 
 // countListeningAgents leaves out passive agents, which are not meant to listen.

@@ -33,7 +33,7 @@ var (
 		Name: "room_agent_offline", Level: Failing, Scope: Room, Of: "room", Timing: AfterGrace, CatchAllsOnly: true, Implied: true,
 		Title:  "a room agent is offline",
 		Remedy: "signalbox roomagents list",
-		Cause:  "an `always_on` agent, such as a [runner](../room-agents.md#install-the-runner-as-a-service), is no longer connected",
+		Cause:  "a [watched agent](../room-agents.md#get-an-alert-when-an-agent-is-offline) is no longer connected",
 	})
 	RoomAgentDeaf = declare(Condition{
 		Name: "room_agent_deaf", Level: Expiring, Scope: Room, Of: "message", Timing: AfterGrace, Remains: true,

@@ -147,3 +147,22 @@ func TestALoopEndsWhenTheAgentsStopAndNotWhenAPersonPosts(t *testing.T) {
 	a.finish()
 	r.wantTitles(opening, "recovered Resolved: the agents in ops have stopped addressing each other")
 }
+
+func TestAnAgentThatHasHadARunnerIsWatchedUntilThatIsTurnedOff(t *testing.T) {
+	t.Parallel()
+	r := &conditionRig{t: t, row: condition.RoomAgentOffline}
+	team := newTeamRig(t, frozen())
+	r.attach(team.Server)
+	team.create("kept", "ann", `POST /api/v1/room-agents {"name":"kept"}`)
+	team.create("lobby", "ann", `POST /api/v1/rooms {"name":"lobby","agent_ids":["$kept"]}`)
+	team.contains("ann", "GET /api/v1/room-agents/$kept", `"watched":false`)
+	team.want(200, "kept", `POST /agents/$kept/runs/poll {"max_turns":1,"max_age_seconds":3600}`)
+	team.contains("ann", "GET /api/v1/room-agents/$kept", `"watched":true`)
+	r.wantTitles("opened the runner of agent kept is offline")
+
+	team.want(422, "ann", `PATCH /api/v1/room-agents/$kept {}`)
+	team.want(200, "ann", `PATCH /api/v1/room-agents/$kept {"watched":false}`)
+	team.want(200, "kept", `POST /agents/$kept/runs/poll {"starting":true,"max_turns":1,"max_age_seconds":3600}`)
+	team.contains("ann", "GET /api/v1/room-agents/$kept", `"watched":false`)
+	r.wantTitles("opened the runner of agent kept is offline", "removed .*")
+}

@@ -75,6 +75,10 @@ type Agent struct {
 	CreatedAt     time.Time
 	UpdatedAt     time.Time
 
+	// Watched says that being offline needs attention. Unless somebody has chosen, it does for an agent that is always on or has
+	// had a runner.
+	Watched bool
+
 	AllowsBridgeGuests bool // of the room's bridge; set only in a Cast
 
 	Run *RunScope // set when a run token proved the agent, not its key

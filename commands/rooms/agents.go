@@ -28,7 +28,7 @@ For task queue agents, see signalbox agents.`,
 	}
 	cmd.AddCommand(newRoomAgentsRegisterCommand(opts), newRoomAgentsRotateCommand(opts), newRoomAgentsListCommand(opts),
 		newRoomAgentsShowCommand(opts), newRoomAgentsDeleteCommand(opts), newRoomAgentsPolicyCommand(opts), newRoomAgentsKeysCommand(opts),
-		newRoomAgentsRunCommand(opts), newRoomGrantsCommand(opts))
+		newRoomAgentsRunCommand(opts), newRoomGrantsCommand(opts), newRoomAgentsWatchCommand(opts))
 	return cmd
 }
 
@@ -101,7 +101,7 @@ func showRoomAgent(o *cli.Options, a shape.RoomAgentDetail) error {
 		[2]string{"name", a.Name}, [2]string{"display name", cli.Text(a.DisplayName)}, [2]string{"id", a.ID},
 		[2]string{"description", a.Description}, [2]string{"owner", nameOf(a.Owner)}, [2]string{"status", a.Status},
 		[2]string{"connections", cli.Itoa(a.Connections)}, [2]string{"addressable by", a.Addressable},
-		[2]string{"type", cli.Text(a.Type)}, [2]string{"connection model", a.ConnectionModel},
+		[2]string{"type", cli.Text(a.Type)}, [2]string{"connection model", a.ConnectionModel}, [2]string{"watched", cli.YesNo(a.Watched)},
 		[2]string{"commands", fmt.Sprintf("reset %s, compact %s, interrupt %s", a.Commands.Reset, a.Commands.Compact, a.Commands.Interrupt)},
 		[2]string{"key set", o.Out.When(&a.KeySetAt)}, [2]string{"created", o.Out.When(&a.CreatedAt)})
 	if err != nil {
@@ -144,6 +144,33 @@ func mentions(reasons []shape.DeafReason, code string) bool {
 		}
 	}
 	return false
+}
+
+func newRoomAgentsWatchCommand(opts *cli.Options) *cobra.Command {
+	var off bool
+	cmd := &cobra.Command{
+		Use:   "watch AGENT",
+		Short: "Turn alerts for an offline agent on or off",
+		Long: `Turn alerts for an offline agent on, or with --off turn them off. By default, an agent is watched if it has had a runner
+or its model is always_on.`,
+		Example: `  signalbox roomagents watch build-bot
+  signalbox roomagents watch build-bot --off`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: cli.FirstArg(completeRoomAgents(opts)),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c, id, err := opts.Find(cmd.Context(), cli.KindRoomAgent, args[0])
+			if err != nil {
+				return err
+			}
+			var a cli.Record[shape.RoomAgentDetail]
+			if err := c.Do(cmd.Context(), http.MethodPatch, cli.APIPath("room-agents", id), nil, shape.RoomAgentPatch{Watched: !off}, &a); err != nil {
+				return err
+			}
+			return opts.Print(cli.Doc("room_agent", a), opts.Out.Line("%s is watched: %s", cli.OneLine(a.V.Name), cli.YesNo(a.V.Watched)))
+		},
+	}
+	cmd.Flags().BoolVar(&off, "off", false, "stop watching it")
+	return cmd
 }
 
 func newRoomAgentsDeleteCommand(opts *cli.Options) *cobra.Command {

@@ -18,7 +18,7 @@ func (a *API) showRoomAgent(seen sight, g *room.Agent, status room.Status, h exp
 		Description: g.Description, Owner: showNamed(g.OwnerID, g.OwnerName), Type: optional.Of(g.Type), ConnectorType: g.ConnectorType,
 		ConnectionModel: string(g.Profile.ConnectionModel), Commands: g.Profile.Commands, Status: string(status), Connections: len(h.Connections),
 		Hearing: showHearing(seen.by, h), Policy: shape.Opaque{Value: seen.policy(g)}, KeySetAt: shape.Time(g.KeySetAt), CreatedAt: shape.Time(g.CreatedAt),
-		UpdatedAt: shape.Time(g.UpdatedAt)}
+		UpdatedAt: shape.Time(g.UpdatedAt), Watched: g.Watched}
 }
 
 // overall shows an agent as it stands to all its rooms.
@@ -125,6 +125,17 @@ func (a *API) getRoomAgent(c *call) (out shape.RoomAgentDetail, err error) {
 		return out, err
 	}
 	return a.agentDetail(c, &g)
+}
+
+func (a *API) updateRoomAgent(c *call, in shape.RoomAgentPatch) (out shape.RoomAgentDetail, err error) {
+	ctx, by, err := a.actor(c)
+	if err != nil {
+		return out, err
+	}
+	if err := a.Rooms.Identity.SetWatched(ctx, by, c.id("id"), in.Watched); err != nil {
+		return out, err
+	}
+	return a.getRoomAgent(c)
 }
 
 func (a *API) showRegistered(c *call, r identity.Registered) shape.RegisteredAgent {

@@ -136,7 +136,7 @@ func allowsGuests(b shape.Bridge, agentID string) bool {
 
 // agentBridges is empty for a visitor who cannot change them.
 func (v *visit) agentBridges(a shape.RoomAgent) (out []agentBridge, err error) {
-	if !v.maySetPolicy(a) {
+	if !v.mayManageAgent(a) {
 		return nil, nil
 	}
 	var all []shape.Bridge
@@ -156,7 +156,7 @@ func allowBridgeForm(v *visit) (*form, error) {
 	if err := v.get(path("room-agents", v.PathValue("agent")), &a); err != nil {
 		return nil, err
 	}
-	if !v.maySetPolicy(a) {
+	if !v.mayManageAgent(a) {
 		return nil, fault.New(fault.Forbidden, "only the agent's owner or an admin can change this")
 	}
 	f := &form{Title: "Who on " + b.Name + " may address " + a.Name + "?", Verb: "Save", Cancel: v.url("room-agents", a.ID),

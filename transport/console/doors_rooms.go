@@ -20,7 +20,7 @@ type roomAgentSetup struct {
 	Said       *shape.Item // its latest message in the room
 	Told       bool        // the visitor is told of its refusals
 
-	// Only in the answer that registered it.
+	// Only in the response that has its new key.
 	Reach                           reach
 	Key, JSON, Claude, Curl, Switch string
 	Runner, RunnerWithKey           string
@@ -89,8 +89,16 @@ func (v *visit) registerRoomAgent(authority *shape.Authority, rooms []shape.Name
 		}
 		return nil, fault.Field("room", "%s", fault.Message(err))
 	}
-	d := roomAgentSetup{RoomAgentDetail: made.Agent, Room: &shape.AgentRoom{ID: room.ID, Name: room.Name}, Told: true,
-		Reach: r, Key: made.APIKey}
+	made.Agent.Rooms = []shape.AgentRoom{{ID: room.ID, Name: room.Name}}
+	return roomAgentKeyPage(made, r)
+}
+
+// roomAgentKeyPage shows a new key in the lines to copy.
+func roomAgentKeyPage(made shape.RegisteredAgent, r reach) (*page, error) {
+	d := roomAgentSetup{RoomAgentDetail: made.Agent, Told: true, Reach: r, Key: made.APIKey}
+	if len(d.Rooms) > 0 {
+		d.Room = &d.Rooms[0]
+	}
 	return &page{View: "room-agent-setup", Data: &d, Title: "Connect " + d.Name,
 		Lead: "Copy what you need before you leave: the key is shown only once."}, d.writeLines()
 }
@@ -133,7 +141,7 @@ func roomAgentSetupPage(v *visit) (*page, error) {
 	if err := v.get(path("room-agents", v.PathValue("id")), &d.RoomAgentDetail); err != nil {
 		return nil, err
 	}
-	d.Told = v.maySetPolicy(d.RoomAgent)
+	d.Told = v.mayManageAgent(d.RoomAgent)
 	var open []shape.Connection
 	if err := v.getIfAllowed(apiQuery("/connections", shape.ConnectionsQuery{Agent: shape.UUID(d.ID)}), &open); err != nil {
 		return nil, err

@@ -53,6 +53,7 @@ func roomAgentPage(v *visit) (*page, error) {
 		Grants   []shape.RoomGrant
 		MayGrant bool
 		Bridges  []agentBridge
+		Manage []action
 	}
 	if err := v.get(path("room-agents", id), &a.RoomAgentDetail); err != nil {
 		return nil, err
@@ -71,11 +72,14 @@ func roomAgentPage(v *visit) (*page, error) {
 	for _, r := range a.Rooms {
 		a.Hears = append(a.Hears, hearing{ID: r.ID, Name: r.Name, URL: v.url("rooms", r.ID), Alias: r.Alias, ReactsTo: r.ReactsTo, Reasons: r.Deaf})
 	}
+	if v.mayManageAgent(a.RoomAgent) {
+		a.Manage = v.roomAgentActions(a.RoomAgent)
+	}
 	a.Invite = cli("rooms", "invite", "plaza", a.Name)
 	h := hearingOf(a.RoomAgent)
 	p := &page{View: "room-agent", Data: a, Title: a.Name, State: h.State(), Lead: whoListens([]hearing{h}), Live: true,
 		Crumbs: []link{{Label: "Room agents", URL: v.url("room-agents")}}, CLI: cli("roomagents", "show", a.Name)}
-	if v.maySetPolicy(a.RoomAgent) {
+	if v.mayManageAgent(a.RoomAgent) {
 		p.Actions = []action{{Label: "Who may address it…", URL: v.url("room-agents", id, "policy")}}
 	}
 	if v.may(http.MethodPost, "/rooms") {

@@ -15,7 +15,7 @@ import (
 // policyRooms is of how many of an agent's rooms the dialog offers the members: each is a call.
 const policyRooms = 10
 
-func (v *visit) maySetPolicy(a shape.RoomAgent) bool {
+func (v *visit) mayManageAgent(a shape.RoomAgent) bool {
 	mine := a.Owner != nil && a.Owner.ID == v.who.PersonID.String()
 	return v.may(http.MethodPut, path("room-agents", a.ID, "policy")) && (mine || v.who.RoomAdmin || v.who.Kind != access.KindPerson && !v.who.Personal())
 }
@@ -43,17 +43,13 @@ func policyChoice(p *room.Policy) (choice string, people, agents []string) {
 }
 
 func policyForm(v *visit) (*form, error) {
-	var a shape.RoomAgentDetail
-	if err := v.get(path("room-agents", v.PathValue("id")), &a); err != nil {
+	a, err := v.managedRoomAgent()
+	if err != nil {
 		return nil, err
-	}
-	if !v.maySetPolicy(a.RoomAgent) {
-		return nil, fault.New(fault.Forbidden, "only the agent's owner or an admin decides who may address it")
 	}
 	var now *room.Policy
 	rules := ""
 	if a.Addressable != "everybody" || len(a.PolicyWarnings) > 0 {
-		var err error
 		if now, err = room.ParsePolicy(a.Policy.Raw); err != nil {
 			return nil, err
 		}

@@ -56,7 +56,7 @@ func roomSettingsPage(v *visit) (*page, error) {
 		return nil, err
 	}
 	for _, m := range r.Members {
-		row := agentSetting{Member: m, MayPolicy: slices.ContainsFunc(agents, func(a shape.RoomAgent) bool { return a.ID == m.AgentID && v.maySetPolicy(a) })}
+		row := agentSetting{Member: m, MayPolicy: slices.ContainsFunc(agents, func(a shape.RoomAgent) bool { return a.ID == m.AgentID && v.mayManageAgent(a) })}
 		for _, p := range policies.Agents {
 			for _, s := range p.Senders {
 				if p.AgentID == m.AgentID && !s.Admitted {

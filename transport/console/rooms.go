@@ -13,6 +13,9 @@ func roomRoutes() []route {
 		show("/room-agents", roomAgentsPage),
 		show("/room-agents/{id}", roomAgentPage),
 		dialog("/room-agents/{id}/policy", policyForm),
+		act("/room-agents/{id}/watch", watchRoomAgent),
+		dialog("/room-agents/{id}/rotate", askingAgain(rotateRoomAgentForm)),
+		dialog("/room-agents/{id}/delete", deleteRoomAgentForm),
 		dialog("/room-agents/{id}/grant", grantForm),
 		dialog("/room-grants/{id}/revoke", revokeGrantForm),
 	})

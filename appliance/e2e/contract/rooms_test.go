@@ -44,6 +44,7 @@ var roomRoutes = []route{
 	{request: "POST /room-agents", body: `{"name":"{n}"}`,
 		fields: "description type connection_model display_name icon_url owner_id integration_profile open overwrite",
 		also:   []string{`{"name":"{n}","type":"x","connection_model":"x"}`, `{"name":"bot"}`}},
+	{request: "PATCH /room-agents/{agent}", body: `{"watched":true}`},
 	{request: "PUT /room-agents/{agent}/policy", body: `{"policy":{"rules":[{"owner":true}]}}`,
 		fields: under("policy.rules.0", "rooms room_groups users agents owner_agents")},
 	{request: "GET /room-grants", query: "agent"},

@@ -240,6 +240,19 @@ func (d *Identity) SetPolicy(ctx context.Context, by room.Actor, id uuid.UUID, p
 	return a, err
 }
 
+// SetWatched chooses whether an agent that is offline needs attention. Its owner and an admin may.
+func (d *Identity) SetWatched(ctx context.Context, by room.Actor, id uuid.UUID, watched bool) error {
+	return d.changeAgent(ctx, "set watched", by, id, func(tx *store.Tx, a *room.Agent) error {
+		if err := mayManage(by, *a, false); err != nil {
+			return err
+		}
+		if err := updateWatched(tx, a.No, watched); err != nil {
+			return err
+		}
+		return d.recordAgent(ctx, tx, by, "room_agent.updated", *a, map[string]any{"watched": watched})
+	})
+}
+
 // AgentChange says what of an agent to change; nil leaves a field as it is, "" empties it.
 type AgentChange struct {
 	Description, DisplayName, IconURL *string

@@ -62,6 +62,7 @@ type RoomAgent struct {
 	Commands        room.CommandCapabilities `json:"command_capabilities"`
 	Status          string                   `json:"status"`
 	Connections     int                      `json:"connections"`
+	Watched bool `json:"watched" doc:"It needs attention when it goes offline"`
 	Hearing
 	Policy    Opaque `json:"policy"`
 	KeySetAt  Time   `json:"key_set_at"`

@@ -22,6 +22,11 @@ type NewRoomAgent struct {
 	IntegrationProfile json.RawMessage `json:"integration_profile,omitzero" limit:"type=object,bytes=65536" doc:"As in the rooms protocol"`
 }
 
+// RoomAgentPatch changes a room agent.
+type RoomAgentPatch struct {
+	Watched bool `json:"watched" check:"required" doc:"Report it when it goes offline"`
+}
+
 // SetAgentPolicy replaces the rules for who may address an agent.
 type SetAgentPolicy struct {
 	Policy json.RawMessage `json:"policy" limit:"required,nullable,type=object,reserve=6291456" doc:"null allows everybody"`
