@@ -29,7 +29,11 @@ type Rule struct {
 	Agents      Selector `json:"agents"`
 	Owner       bool     `json:"owner"`
 	OwnerAgents bool     `json:"owner_agents"`
+	NoGuests    negated  `json:"guests,omitzero"` // "*" in Users does not match invited guests
 }
+
+// negated is a flag whose JSON field says the opposite, so that the zero value is the field's default of true.
+type negated bool
 
 // Selector is "*" or a list of ids; an empty list matches nothing.
 type Selector struct {

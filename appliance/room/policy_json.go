@@ -70,7 +70,7 @@ func parseRule(path string, v rawjson.Value) (Rule, error) {
 	if v.Kind() != rawjson.Object {
 		return r, fault.Field(path, "must be an object")
 	}
-	err := checkMembers(path, v, "rooms", "room_groups", "users", "agents", "owner", "owner_agents")
+	err := checkMembers(path, v, "rooms", "room_groups", "users", "agents", "owner", "owner_agents", "guests")
 	for _, s := range []struct {
 		name string
 		into *Selector
@@ -79,10 +79,11 @@ func parseRule(path string, v rawjson.Value) (Rule, error) {
 			*s.into, err = parseSelector(path+"."+s.name, v.Get(s.name))
 		}
 	}
+	guests := true
 	for _, f := range []struct {
 		name string
 		into *bool
-	}{{"owner", &r.Owner}, {"owner_agents", &r.OwnerAgents}} {
+	}{{"owner", &r.Owner}, {"owner_agents", &r.OwnerAgents}, {"guests", &guests}} {
 		if given := v.Get(f.name); err == nil && given.Exists() {
 			var ok bool
 			if *f.into, ok = given.Bool(); !ok {
@@ -90,6 +91,7 @@ func parseRule(path string, v rawjson.Value) (Rule, error) {
 			}
 		}
 	}
+	r.NoGuests = negated(!guests)
 	return r, err
 }
 
@@ -169,3 +171,6 @@ func (s Selector) MarshalJSON() ([]byte, error) {
 	}
 	return json.Marshal(s.IDs)
 }
+
+// MarshalJSON writes the opposite.
+func (n negated) MarshalJSON() ([]byte, error) { return json.Marshal(!bool(n)) }

@@ -12,6 +12,12 @@ func OwnerOnly() *Policy {
 	return &Policy{Rules: []Rule{{Rooms: everywhere, RoomGroups: everywhere, Owner: true}}}
 }
 
+// OpenPolicy admits every agent and every user except invited guests.
+func OpenPolicy() *Policy {
+	all := Selector{All: true}
+	return &Policy{Rules: []Rule{{Rooms: all, RoomGroups: all, Users: all, Agents: all, NoGuests: true}}}
+}
+
 // OwnerOnly reports whether nobody but the agent's owner can be admitted, so that the agent seems deaf to all others.
 func (p *Policy) OwnerOnly() bool {
 	if p == nil || len(p.Rules) == 0 {
@@ -51,7 +57,9 @@ func (r *Rule) admits(in *Room, sender Actor, a *Agent) bool {
 	if sender.Kind == KindAgent {
 		return r.Agents.Has(sender.ID) || r.OwnerAgents && owners
 	}
-	return r.Users.Has(sender.ID) || r.Owner && owners
+	// The guests of a bridge have a switch of their own: see Agent.Ignores.
+	isLeftOut := r.Users.All && bool(r.NoGuests) && sender.Guest && !sender.IsBridgeGuest()
+	return r.Users.Has(sender.ID) && !isLeftOut || r.Owner && owners
 }
 
 // Has reports whether the selector matches the id. uuid.Nil, which is no id, is matched by "*" alone.

@@ -32,6 +32,8 @@ func TestPolicyAdmits(t *testing.T) {
 	sister := Actor{Kind: KindAgent, No: 2, ID: uuid.New(), OwnerNo: 7}
 	stranger := Actor{Kind: KindAgent, No: 3, ID: uuid.New(), OwnerNo: 8}
 	nobodys := Actor{Kind: KindAgent, No: 4, ID: uuid.New()}
+	guest := Actor{Kind: KindPerson, No: 10, ID: uuid.New(), OwnerNo: 10, Guest: true}
+	a.AllowsBridgeGuests = true
 	rule := func(change func(*Rule)) *Policy {
 		r := Rule{Rooms: all, RoomGroups: all, Users: none, Agents: none}
 		change(&r)
@@ -46,6 +48,13 @@ func TestPolicyAdmits(t *testing.T) {
 	}{
 		{"no policy", nil, in, stranger, true},
 		{"no rules", &Policy{}, in, stranger, true},
+		{"no policy: a guest", nil, in, guest, true},
+		{"users all: a guest", rule(func(r *Rule) { r.Users = all }), in, guest, true},
+		{"open: a user", OpenPolicy(), in, alice, true},
+		{"open: an agent", OpenPolicy(), in, stranger, true},
+		{"open: a guest", OpenPolicy(), in, guest, false},
+		{"open: an allowed bridge's guest", OpenPolicy(), in, BridgeGuest(1, uuid.New(), "bo"), true},
+		{"no guests, but this one", rule(func(r *Rule) { r.Users, r.NoGuests = list(guest.ID), true }), in, guest, true},
 		{"owner-only: owner", OwnerOnly(), in, owner, true},
 		{"owner-only: another person", OwnerOnly(), in, alice, false},
 		{"owner-only: an admin", OwnerOnly(), in, admin, false},
@@ -149,6 +158,7 @@ func TestParsePolicyRefuses(t *testing.T) {
 		`{"rules":[{"users":["*"]}]}`:          "policy.rules[0].users[0]:",
 		`{"rules":[{"agents":[1]}]}`:           "policy.rules[0].agents[0]:",
 		`{"rules":[{"rooms":[],"rooms":"*"}]}`: "policy.rules[0].rooms:",
+		`{"rules":[{"guests":"no"}]}`:          "policy.rules[0].guests:",
 		`{"rules":[{"owner":1}]}`:              "policy.rules[0].owner:",
 		`{"rules":[{"owner_agents":null}]}`:    "policy.rules[0].owner_agents:",
 		`{"rules":[{"rooms":["{6f9619ff-8b86-d011-b42d-00cf4fc964ff}"]}]}`:            "policy.rules[0].rooms[0]:",
@@ -185,6 +195,7 @@ func TestPolicyInAStruct(t *testing.T) {
 
 func FuzzParsePolicy(f *testing.F) {
 	f.Add([]byte(`null`))
+	f.Add([]byte(`{"rules":[{"guests":false},{"guests":true}]}`))
 	f.Add([]byte(`{"rules":[{"users":[],"agents":"*","owner":true}]}`))
 	f.Add([]byte(`{"rules":[{"rooms":["6f9619ff-8b86-d011-b42d-00cf4fc964ff"]},{}]}`))
 	f.Add([]byte(`{"rules":[{"\u0072ooms":[]}]}`))

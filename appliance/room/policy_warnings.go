@@ -10,12 +10,19 @@ import (
 const NullPolicyWarning = "the policy is null, which lets everybody address the agent"
 
 // AdmitsEverybody reports whether every user and every agent is admitted in every room, by one rule or by several together.
+// Guests may be an exception: see ExceptsGuests.
 func (p *Policy) AdmitsEverybody() bool {
 	if p == nil || len(p.Rules) == 0 {
 		return true
 	}
 	return slices.ContainsFunc(p.Rules, func(r Rule) bool { return r.everywhere() && r.Users.All }) &&
 		slices.ContainsFunc(p.Rules, func(r Rule) bool { return r.everywhere() && r.Agents.All })
+}
+
+// ExceptsGuests reports whether a policy that AdmitsEverybody admits guests only by their ids, or only in some rooms.
+func (p *Policy) ExceptsGuests() bool {
+	return p != nil && len(p.Rules) > 0 && p.AdmitsEverybody() &&
+		!slices.ContainsFunc(p.Rules, func(r Rule) bool { return r.everywhere() && r.Users.All && !bool(r.NoGuests) })
 }
 
 func (r *Rule) everywhere() bool { return r.Rooms.All && r.RoomGroups.All }
@@ -31,14 +38,15 @@ func (p *Policy) Warnings() (warnings []string) {
 	}
 	open := p.AdmitsEverybody()
 	for i := range p.Rules {
-		if text := p.Rules[i].warning(p.omitted[i], open); text != "" {
+		if text := p.Rules[i].warning(p.omitted[i], open && !bool(p.Rules[i].NoGuests)); text != "" {
 			warnings = append(warnings, fmt.Sprintf("policy.rules[%d] %s", i, text))
 		}
 	}
 	return warnings
 }
 
-// warning is "" for a rule whose "*" were all written out and override nothing. open: the whole policy admits everybody.
+// warning is "" for a rule whose "*" were all written out and override nothing. open: the policy admits everybody, and
+// the rule does not show that this is meant.
 func (r *Rule) warning(omitted []string, open bool) string {
 	var wide, defaulted, overridden, fix []string
 	whom := "everybody"

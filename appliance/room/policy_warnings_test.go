@@ -27,6 +27,7 @@ func TestPolicyWarnings(t *testing.T) {
 		{`{"room_groups":` + id + `,"users":"*","agents":"*"}`, false, nil},
 		{`{"users":"*","agents":[],"owner_agents":true}`, false, nil},
 		{`{"users":[],"agents":[],"owner":true}`, false, nil},
+		{`{"users":"*","agents":"*","guests":false}`, true, nil},
 	} {
 		p, err := ParsePolicy([]byte(`{"rules":[` + c.rules + `]}`))
 		if err != nil {

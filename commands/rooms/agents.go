@@ -55,8 +55,8 @@ the room, or is owner-only.`,
 			Show: func(agents []shape.RoomAgent) error {
 				rows := make([][]string, 0, len(agents))
 				for _, a := range agents {
-					rows = append(rows, []string{a.Name, a.Status, cli.Dash(nameOf(a.Owner)), whoWord(a.Addressable), whoWord(a.ReactsTo),
-						cli.Itoa(a.Connections), a.ID})
+					rows = append(rows, []string{a.Name, a.Status, cli.Dash(nameOf(a.Owner)), addressableBy(whoWord(a.Addressable), a.ExceptGuests),
+						whoWord(a.ReactsTo), cli.Itoa(a.Connections), a.ID})
 				}
 				if err := opts.Out.Table([]string{"NAME", "STATUS", "OWNER", "ADDRESSABLE BY", "REACHED BY", "CONNECTIONS", "ID"}, rows); err != nil {
 					return err
@@ -100,7 +100,7 @@ func showRoomAgent(o *cli.Options, a shape.RoomAgentDetail) error {
 	err := o.Out.Facts(
 		[2]string{"name", a.Name}, [2]string{"display name", cli.Text(a.DisplayName)}, [2]string{"id", a.ID},
 		[2]string{"description", a.Description}, [2]string{"owner", nameOf(a.Owner)}, [2]string{"status", a.Status},
-		[2]string{"connections", cli.Itoa(a.Connections)}, [2]string{"addressable by", a.Addressable},
+		[2]string{"connections", cli.Itoa(a.Connections)}, [2]string{"addressable by", addressableBy(a.Addressable, a.ExceptGuests)},
 		[2]string{"type", cli.Text(a.Type)}, [2]string{"connection model", a.ConnectionModel}, [2]string{"watched", cli.YesNo(a.Watched)},
 		[2]string{"commands", fmt.Sprintf("reset %s, compact %s, interrupt %s", a.Commands.Reset, a.Commands.Compact, a.Commands.Interrupt)},
 		[2]string{"key set", o.Out.When(&a.KeySetAt)}, [2]string{"created", o.Out.When(&a.CreatedAt)})
@@ -211,13 +211,13 @@ func newRoomAgentsPolicyCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "policy AGENT",
 		Short: "Show or set who may address an agent",
-		Long: `Show or set who may address an agent. A new agent responds only to its owner; --open lets everybody address it, --owner-only
-reverts that, and --file sets rules.
+		Long: `Show or set who may address an agent. A new agent responds only to its owner; --open lets everybody except guests address it,
+--owner-only reverts that, and --file sets rules.
 
 A policy is {"rules": […]}. A rule has rooms, room_groups, users and agents, each "*" or a list of ids (default "*"), owner
 (the agent's owner) and owner_agents (agents of the same owner), both false by default. A sender is allowed when a rule
-matches room and group, and the list of the sender's kind or an owner field. An empty list of rules allows everybody. Without a flag the
-policy is shown; --file takes what that prints with --json, too.
+matches room and group, and the list of the sender's kind or an owner field. With "guests": false, "*" does not match guests.
+An empty list of rules allows everybody. Without a flag the policy is shown; --file takes what that prints with --json, too.
 
 So {"owner": true} alone allows everybody: add "users": [] and "agents": []. Such rules get a warning. So does a file that holds
 only null, which opens the agent; on a terminal you are asked first.`,
@@ -239,7 +239,7 @@ only null, which opens the agent; on a terminal you are asked first.`,
 			case ways > 1:
 				return cli.Usagef("--open, --owner-only and --file exclude each other: an agent has one policy")
 			case open:
-				rules = json.RawMessage("null")
+				rules = json.RawMessage(`{"rules":[{"users":"*","agents":"*","guests":false}]}`)
 			case ownerOnly:
 				rules = json.RawMessage(`{"rules":[{"users":[],"agents":[],"owner":true}]}`)
 			case file != "":
@@ -273,7 +273,7 @@ only null, which opens the agent; on a terminal you are asked first.`,
 			return showAddressing(opts, args[0], p)
 		},
 	}
-	cmd.Flags().BoolVar(&open, "open", false, "let everybody address it")
+	cmd.Flags().BoolVar(&open, "open", false, "let everybody except guests address it")
 	cmd.Flags().BoolVar(&ownerOnly, "owner-only", false, "let only its owner address it")
 	cmd.Flags().StringVar(&file, "file", "", "JSON file with the rules; - is stdin")
 	confirm.Add(cmd)
@@ -283,7 +283,7 @@ only null, which opens the agent; on a terminal you are asked first.`,
 func showAddressing(o *cli.Options, name string, p cli.Record[shape.AgentPolicy]) error {
 	defer warnOfPolicy(o, name, p.V.PolicyWarnings...)
 	return o.Print(cli.Doc("policy", p), func() error {
-		o.Out.Text("%s is addressable by: %s", cli.OneLine(name), p.V.Addressable)
+		o.Out.Text("%s is addressable by: %s", cli.OneLine(name), addressableBy(p.V.Addressable, p.V.ExceptGuests))
 		if p.V.OpenCommand != nil {
 			o.Out.Say("open it to everybody with: %s", *p.V.OpenCommand)
 		}
@@ -292,6 +292,13 @@ func showAddressing(o *cli.Options, name string, p cli.Record[shape.AgentPolicy]
 		}
 		return nil
 	})
+}
+
+func addressableBy(who string, exceptGuests bool) string {
+	if exceptGuests {
+		return who + " except guests"
+	}
+	return who
 }
 
 func warnOfPolicy(o *cli.Options, agent string, warnings ...string) {

@@ -68,7 +68,7 @@ func newRoomAgentsRegisterCommand(opts *cli.Options) *cobra.Command {
 With --write it goes to .switch/agents/NAME.json below the working directory, where the stdio runtime looks; with --out to a
 new file that only its owner can read.
 
-A new agent is owner-only: it receives all messages, but only its owner can address it. --open lets everybody
+A new agent is owner-only: it receives all messages, but only its owner can address it. --open lets everybody except guests
 address it from the start; "roomagents policy NAME --open" does so later. With --overwrite an agent of this name gets a
 new key and the given profile; its id, its rooms and its policy stay.`,
 		Example: `  signalbox roomagents register build-bot --out build-bot.env
@@ -103,7 +103,7 @@ new key and the given profile; its id, its rooms and its policy stay.`,
 	cmd.Flags().Var(&cli.OneOf{Into: &model, Words: models}, "model", "how it is connected: "+strings.Join(models, ", "))
 	cmd.Flags().Var(&cli.OneOf{Into: &kind, Words: kinds}, "type", "known type, which sets the profile: "+strings.Join(kinds, ", "))
 	cmd.Flags().StringVar(&by, "owner", "", "user who owns it: email, name or id (default: the operator user)")
-	cmd.Flags().BoolVar(&open, "open", false, "let everybody address it")
+	cmd.Flags().BoolVar(&open, "open", false, "let everybody except guests address it")
 	cmd.Flags().BoolVar(&overwrite, "overwrite", false, "give an agent of this name a new key and this profile")
 	out.add(cmd)
 	_ = cmd.RegisterFlagCompletionFunc("model", cobra.FixedCompletions(models, cobra.ShellCompDirectiveNoFileComp))

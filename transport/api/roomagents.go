@@ -202,7 +202,7 @@ func (a *API) registerRoomAgent(c *call, body deferred[shape.NewRoomAgent]) (out
 		return out, err
 	}
 	if n.Open {
-		opened, err := a.Rooms.Identity.SetPolicy(ctx, by, r.Agent.ID, nil)
+		opened, err := a.Rooms.Identity.SetPolicy(ctx, by, r.Agent.ID, room.OpenPolicy())
 		if err != nil { // the answer shows that it is owner-only still, and how to open it
 			a.logTrouble(c.Request, err, "cannot open a registered agent to everybody")
 		} else {
@@ -234,7 +234,7 @@ func (a *API) deleteRoomAgent(c *call) (none, error) {
 
 func showPolicy(seen sight, g *room.Agent) shape.AgentPolicy {
 	by := explain.Addressable(g)
-	return shape.AgentPolicy{AgentID: g.ID.String(), Addressable: by, OwnerOnly: by == explain.ByOwner,
+	return shape.AgentPolicy{AgentID: g.ID.String(), Addressable: by, OwnerOnly: by == explain.ByOwner, ExceptGuests: g.Policy.ExceptsGuests(),
 		OpenCommand: openCommand(seen.by, g), Policy: shape.Opaque{Value: seen.policy(g)}, PolicyWarnings: g.Policy.Warnings()}
 }
 

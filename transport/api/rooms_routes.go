@@ -137,7 +137,8 @@ func roomAgentRoutes() []route {
 		route{at: "PUT /room-agents/{id:uuid}/policy", id: "setRoomAgentPolicy",
 			op: withBody[deferred[shape.SetAgentPolicy], shape.AgentPolicy]((*API).setPolicy), lenient: true,
 			about: "Set who may address a room agent. A policy has up to 100 `rules`. In a rule, `rooms`, `room_groups`, `users` and " +
-				"`agents` are `*` (the default) or up to 1,000 ids; `owner` and `owner_agents` are booleans."},
+				"`agents` are `*` (the default) or up to 1,000 ids; `owner` and `owner_agents` are booleans. With `guests` set to " +
+				"false, `*` does not match guests."},
 		route{at: "GET /registration-keys", id: "listRegistrationKeys",
 			op: withQuery[shape.RegistrationKeysQuery, []shape.RegistrationKey]((*API).listRegistrationKeys), role: access.Admin,
 			resource: roomsResource, about: "List registration keys."},

@@ -51,7 +51,8 @@ func newRoomAgentForm(v *visit) (*form, error) {
 		Fields: []field{
 			{Name: "name", Label: "Name", Value: name, Required: true, Help: "People address it as @name."},
 			room,
-			{Name: "open", Kind: "checkbox", Label: "Everybody in its rooms may address it", Help: "Otherwise it receives all messages, but only you can address it."},
+			{Name: "open", Kind: "checkbox", Label: "Everybody in its rooms may address it, except guests",
+				Help: "Otherwise it receives all messages, but only you can address it."},
 			addressField(address, "the agent"),
 			{Name: "description", Label: "Description", Advanced: true}},
 		Do: func() (*page, error) { return v.registerRoomAgent(address.Authority, rooms) }}, nil

@@ -80,7 +80,7 @@ func roomPage(v *visit) (*page, error) {
 	r.Others = nearest(unread.Rooms)
 	for _, m := range r.Members {
 		r.Agents = append(r.Agents, hearing{ID: m.AgentID, Name: m.Name, URL: v.url("room-agents", m.AgentID), Alias: m.Alias, Role: m.Role,
-			ReactsTo: m.ReactsTo, Reasons: m.Deaf})
+			ReactsTo: m.ReactsTo, Reasons: m.Deaf, ExceptGuests: m.ExceptGuests})
 	}
 	if v.mayInvite(r.RoomDetail) {
 		r.Add = []action{{Label: "Add", URL: v.roomURL("agents", "new"), Icon: "plus"}}

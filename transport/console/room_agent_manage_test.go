@@ -13,7 +13,7 @@ func TestAnAgentsPageWatchesRotatesAndDeletesIt(t *testing.T) {
 	s.Room("plaza", bot)
 	page := "/room-agents/" + bot.AgentID.String()
 	ada.get(page).shows("Watched Yes", "Stop watching", "Rotate key", "Delete")
-	ada.post(page+"/watch").shows("Watched No").lacks("Stop watching")
+	ada.post(page + "/watch").shows("Watched No").lacks("Stop watching")
 	ada.post(page + "/watch?watched=true").shows("Watched Yes")
 
 	rotated := ada.post(page+"/rotate", "address", "https://signalbox.example.org", "current_password", goodPassword).shows("shown only once")

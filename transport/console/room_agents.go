@@ -53,7 +53,7 @@ func roomAgentPage(v *visit) (*page, error) {
 		Grants   []shape.RoomGrant
 		MayGrant bool
 		Bridges  []agentBridge
-		Manage []action
+		Manage   []action
 	}
 	if err := v.get(path("room-agents", id), &a.RoomAgentDetail); err != nil {
 		return nil, err
@@ -70,7 +70,8 @@ func roomAgentPage(v *visit) (*page, error) {
 		return nil, err
 	}
 	for _, r := range a.Rooms {
-		a.Hears = append(a.Hears, hearing{ID: r.ID, Name: r.Name, URL: v.url("rooms", r.ID), Alias: r.Alias, ReactsTo: r.ReactsTo, Reasons: r.Deaf})
+		a.Hears = append(a.Hears, hearing{ID: r.ID, Name: r.Name, URL: v.url("rooms", r.ID), Alias: r.Alias, ReactsTo: r.ReactsTo, Reasons: r.Deaf,
+			ExceptGuests: a.ExceptGuests})
 	}
 	if v.mayManageAgent(a.RoomAgent) {
 		a.Manage = v.roomAgentActions(a.RoomAgent)

@@ -14,6 +14,7 @@ type hearing struct {
 	ReactsTo      string
 	Reasons       []shape.DeafReason
 	Working       bool
+	ExceptGuests  bool
 }
 
 // markWorking gives each agent one state. A runner takes runs whether or not its stream is connected, so a run outranks the stream.

@@ -3,6 +3,7 @@ package console
 import (
 	"encoding/json"
 	"net/http"
+	"reflect"
 	"slices"
 
 	"signalbox/appliance/access"
@@ -27,13 +28,28 @@ func chosenPolicy(people, agents []string) *room.Policy {
 	return p
 }
 
-// policyChoice says which choice of the dialog gives a policy, and for "chosen" whom it names.
+// openPolicy admits everybody except guests, and also the guests with these ids.
+func openPolicy(guests []string) *room.Policy {
+	p := room.OpenPolicy()
+	if len(guests) > 0 {
+		p.Rules = append(p.Rules, chosenPolicy(guests, nil).Rules...)
+	}
+	return p
+}
+
+// policyChoice says which choice of the dialog gives a policy, and whom it names.
 func policyChoice(p *room.Policy) (choice string, people, agents []string) {
 	if p == nil || len(p.Rules) == 0 {
 		return "everybody", nil, nil
 	}
 	r := p.Rules[0]
 	switch {
+	case reflect.DeepEqual(p.Rules[0], room.OpenPolicy().Rules[0]):
+		rest, people, agents := policyChoice(&room.Policy{Rules: p.Rules[1:]})
+		if len(p.Rules) == 1 || rest == "chosen" && len(agents) == 0 {
+			return "open", people, nil
+		}
+		return "rules", nil, nil
 	case len(p.Rules) > 1 || !r.Rooms.All || !r.RoomGroups.All || r.Users.All || r.Agents.All || !r.Owner || r.OwnerAgents:
 		return "rules", nil, nil
 	case p.OwnerOnly():
@@ -49,7 +65,7 @@ func policyForm(v *visit) (*form, error) {
 	}
 	var now *room.Policy
 	rules := ""
-	if a.Addressable != "everybody" || len(a.PolicyWarnings) > 0 {
+	if a.Addressable != "everybody" || a.ExceptGuests || len(a.PolicyWarnings) > 0 {
 		if now, err = room.ParsePolicy(a.Policy.Raw); err != nil {
 			return nil, err
 		}
@@ -58,7 +74,9 @@ func policyForm(v *visit) (*form, error) {
 		}
 	}
 	who := field{Name: "who", Label: "Allowed senders", Kind: "radio", Required: true, Options: []option{
-		{"everybody", "Everybody in its rooms", ""}, {"owner", "Its owner only", ""}, {"chosen", "Its owner, and those ticked below", ""},
+		{"open", "Everybody in its rooms, except guests", "Tick a guest below to allow them too."},
+		{"everybody", "Everybody in its rooms, and every guest", ""},
+		{"owner", "Its owner only", ""}, {"chosen", "Its owner, and those ticked below", ""},
 		{"rules", "Custom rules", "They are under More options, and can name rooms and groups."}}}
 	people, agents := field{Name: "people", Label: "Users", Kind: "checkboxes"}, field{Name: "agents", Label: "Agents", Kind: "checkboxes"}
 	who.Value, people.Values, agents.Values = policyChoice(now)
@@ -69,7 +87,7 @@ func policyForm(v *visit) (*form, error) {
 		}
 		for _, m := range r.People {
 			if a.Owner == nil || m.PersonID != a.Owner.ID {
-				people.offerAs(m.PersonID, m.Name)
+				people.offerAs(m.PersonID, memberLabel(m.Name, m.Guest))
 			}
 		}
 		for _, m := range r.Members {
@@ -111,6 +129,8 @@ func (v *visit) saveAddressing(agentID, back string) (*page, error) {
 	said := "Saved."
 	switch v.value("who") {
 	case "everybody":
+	case "open":
+		policy = openPolicy(v.PostForm["people"])
 	case "owner":
 		policy = room.OwnerOnly()
 	case "chosen":
@@ -134,6 +154,13 @@ func (v *visit) saveAddressing(agentID, back string) (*page, error) {
 		said += " Warning: " + w + "."
 	}
 	return done(back, said), err
+}
+
+func memberLabel(name string, isGuest bool) string {
+	if isGuest {
+		return name + " (guest)"
+	}
+	return name
 }
 
 // offerAs adds a labelled choice unless it is there.

@@ -45,3 +45,31 @@ func TestAPolicyThatAdmitsEverybodyIsShownAsThat(t *testing.T) {
 		}
 	}
 }
+
+func TestAnOpenAgentTakesOnlyTheGuestsThatAreTicked(t *testing.T) {
+	t.Parallel()
+	s := stoppedClock(t)
+	ada := adminAccount(t, s, "ada@example.org")
+	var made shape.RegisteredAgent
+	var kim, plaza shape.Named
+	s.Do("POST", "/room-agents", map[string]any{"name": "bot", "open": true}, 201, &made)
+	s.Do("POST", "/people", map[string]any{"name": "Kim", "email": "kim@example.org"}, 201, &kim)
+	s.Do("PUT", "/people/"+kim.ID+"/role", map[string]any{"role": "guest"}, 200, nil)
+	s.Do("POST", "/rooms", map[string]any{"name": "plaza", "agent_ids": []string{made.Agent.ID}, "person_ids": []string{kim.ID}}, 201, &plaza)
+	ask := func(id string) (p shape.Posted) {
+		s.Do("POST", "/rooms/"+plaza.ID+"/messages", shape.NewMessage{Body: "@bot hi", As: kim.ID, RequestID: id}, 201, &p)
+		return p
+	}
+	if p := ask("first"); len(p.Answers) != 1 || !strings.Contains(p.Answers[0].Body, "Kim may not direct bot") {
+		t.Errorf("the guest is not refused: %+v", p)
+	}
+	page := "/room-agents/" + made.Agent.ID
+	ada.get(page).shows("Addressable by Everybody except guests").lacks("Warning")
+	ada.post(page+"/policy", "who", "open", "people", kim.ID).lacks("Warning")
+	dialog := ada.get(page + "/policy").shows("Kim (guest)")
+	dialog.first(`value="(open)"[^>]* checked`)
+	dialog.first(`value="(` + kim.ID + `)"[^>]* checked`)
+	if p := ask("second"); len(p.Statuses) != 1 || p.Statuses[0].Status == "not_permitted" {
+		t.Errorf("the ticked guest is refused: %+v", p)
+	}
+}

@@ -46,7 +46,7 @@ var roomRoutes = []route{
 		also:   []string{`{"name":"{n}","type":"x","connection_model":"x"}`, `{"name":"bot"}`}},
 	{request: "PATCH /room-agents/{agent}", body: `{"watched":true}`},
 	{request: "PUT /room-agents/{agent}/policy", body: `{"policy":{"rules":[{"owner":true}]}}`,
-		fields: under("policy.rules.0", "rooms room_groups users agents owner_agents")},
+		fields: under("policy.rules.0", "rooms room_groups users agents owner_agents guests")},
 	{request: "GET /room-grants", query: "agent"},
 	{request: "POST /room-grants", body: `{"agent_id":"{agent}","room_ids":["{room}"],"project":"default"}`, fields: "archive"},
 	// The unknown room and bridge keep every probe from contacting a chat service.

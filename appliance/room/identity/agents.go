@@ -224,7 +224,7 @@ func (d *Identity) DeleteAgent(ctx context.Context, by room.Actor, id uuid.UUID)
 	})
 }
 
-// SetPolicy replaces the addressing policy of an agent (rooms D.8); nil opens it to everybody. Its owner and an admin may.
+// SetPolicy replaces the addressing policy of an agent (rooms D.8); nil admits everybody, even guests. Its owner and an admin may.
 func (d *Identity) SetPolicy(ctx context.Context, by room.Actor, id uuid.UUID, p *room.Policy) (a room.Agent, err error) {
 	err = d.changeAgent(ctx, "set policy", by, id, func(tx *store.Tx, found *room.Agent) error {
 		if err := mayManage(by, *found, false); err != nil {

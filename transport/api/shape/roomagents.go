@@ -62,7 +62,7 @@ type RoomAgent struct {
 	Commands        room.CommandCapabilities `json:"command_capabilities"`
 	Status          string                   `json:"status"`
 	Connections     int                      `json:"connections"`
-	Watched bool `json:"watched" doc:"It needs attention when it goes offline"`
+	Watched         bool                     `json:"watched" doc:"It needs attention when it goes offline"`
 	Hearing
 	Policy    Opaque `json:"policy"`
 	KeySetAt  Time   `json:"key_set_at"`
@@ -111,6 +111,7 @@ type RegisteredAgent struct {
 type AgentPolicy struct {
 	AgentID        string   `json:"agent_id"`
 	Addressable    string   `json:"addressable" doc:"everybody, owner or some"`
+	ExceptGuests   bool     `json:"except_guests,omitzero" doc:"Although addressable is everybody, a guest needs a rule of their own"`
 	OwnerOnly      bool     `json:"owner_only"`
 	OpenCommand    *string  `json:"open_command"`
 	Policy         Opaque   `json:"policy"`

@@ -16,7 +16,7 @@ type NewRoomAgent struct {
 	DisplayName     *string `json:"display_name,omitzero" limit:"max=200"`
 	IconURL         *string `json:"icon_url,omitzero" limit:"bytes=2048" doc:"An http or https URL"`
 	OwnerID         UUID    `json:"owner_id,omitzero" doc:"Default: the caller, or the operator user for a non-personal key"`
-	Open            bool    `json:"open,omitzero" doc:"Let everybody address it"`
+	Open            bool    `json:"open,omitzero" doc:"Let everybody except guests address it"`
 	Overwrite       bool    `json:"overwrite,omitzero" doc:"Give an existing agent of this name and owner a new key and profile"`
 
 	IntegrationProfile json.RawMessage `json:"integration_profile,omitzero" limit:"type=object,bytes=65536" doc:"As in the rooms protocol"`

@@ -207,6 +207,7 @@ type DeafReason struct {
 // Hearing says whom an agent listens to, by its policy and as things stand.
 type Hearing struct {
 	Addressable    string       `json:"addressable" doc:"everybody, owner or some"`
+	ExceptGuests   bool         `json:"except_guests,omitzero" doc:"Although addressable is everybody, a guest needs a rule of their own"`
 	OwnerOnly      bool         `json:"owner_only"`
 	OpenCommand    *string      `json:"open_command" doc:"The command that opens an owner-only agent to everybody"`
 	ReactsTo       string       `json:"reacts_to" doc:"The value of addressable, or nobody"`
