@@ -260,7 +260,7 @@ func (s *Server) findChat(r *http.Request, p room.Person) (room.Room, error) {
 	}
 	in, err := s.svc.Directory.PersonIn(r.Context(), found.No, p.No)
 	if err == nil && !in {
-		err = fault.New(fault.Forbidden, "you are not a member of room %s", found.ID)
+		err = fault.New(fault.Forbidden, "you are not a member of room %q", found.Name)
 	}
 	return found, err
 }

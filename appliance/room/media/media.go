@@ -153,7 +153,7 @@ func (m *Media) EachFile(ctx context.Context, fn func(name string) error) error 
 
 // memberRoom returns the number of the room when the actor is in it: NotFound for a room it cannot see, else Forbidden.
 func memberRoom(tx store.Reader, by room.Actor, roomID uuid.UUID) (int64, error) {
-	no, err := selectRoom(tx, roomID)
+	no, name, err := selectRoom(tx, roomID)
 	if fault.Is(err, fault.NotFound) {
 		return 0, room.NotFound(roomID)
 	}
@@ -162,7 +162,7 @@ func memberRoom(tx store.Reader, by room.Actor, roomID uuid.UUID) (int64, error)
 	}
 	in, err := selectMember(tx, no, by.Kind, by.No)
 	if err == nil && !in {
-		err = room.RefuseOutsider(tx, by, roomID, fault.New(fault.Forbidden, "room %s: you are not a member of it", roomID))
+		err = room.RefuseOutsider(tx, by, roomID, fault.New(fault.Forbidden, "you are not a member of room %q", name))
 	}
 	return no, err
 }

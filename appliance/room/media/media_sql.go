@@ -24,9 +24,9 @@ func scanMedia(row *store.Row) (Record, error) {
 }
 
 // selectRoom is the number of a room that is not deleted; NotFound when there is none.
-func selectRoom(tx store.Reader, id uuid.UUID) (no int64, err error) {
-	err = tx.QueryRow(`SELECT room_no FROM rooms WHERE id = ? AND deleted_at IS NULL`, id).Scan(&no)
-	return no, err
+func selectRoom(tx store.Reader, id uuid.UUID) (no int64, name string, err error) {
+	err = tx.QueryRow(`SELECT room_no, name FROM rooms WHERE id = ? AND deleted_at IS NULL`, id).Scan(&no, &name)
+	return no, name, err
 }
 
 // selectMember reports whether the actor is in the room.
