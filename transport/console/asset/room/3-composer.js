@@ -39,6 +39,8 @@ function openComposer(log) {
       else attached.set(part('attached').appendChild(chipOf(file)), file);
     }
     part('attached').hidden = !attached.size;
+    // Like the text, the files outlast the page, which opening a thread replaces. The outbox ignores an entry without a visitor.
+    (attached.size ? save : forget)({id: draftKey, files: [...attached.values()]});
   }
 
   function chipOf(file) {
@@ -84,6 +86,7 @@ function openComposer(log) {
   log.takeBack = takeBack;
   const touch = matchMedia('(pointer: coarse)').matches; // there Enter makes a new line, and the keyboard must not open by itself
   input.value ||= kept[draftKey] ?? '';
+  stored(store => store.get(draftKey)).then(draft => draft && attach(draft.files), () => {});
   if (log.thread && messages.children.length === 1) addressSender(messages.firstElementChild);
   typed();
   if (!touch) input.focus({preventScroll: true});
