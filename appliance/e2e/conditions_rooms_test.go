@@ -264,6 +264,8 @@ func TestADeadRunnerInTwoRoomsIsOneMessage(t *testing.T) {
 	r := &conditionRig{t: t, row: condition.RoomAgentDeaf}
 	r.start()
 	mentionDeadRunner(r, "bot", "ops", "dev")
+	bot := uuid.MustParse(r.Text(`SELECT hex(id) FROM room_agents WHERE name = 'bot'`))
+	r.calling("PATCH", "/room-agents/"+bot.String(), map[string]bool{"watched": false})()
 	const opening = "opened agent bot is not listening in ops: 1 message waits; agent bot is not listening in dev: 1 message waits"
 	r.wantTitles(opening)
 	for _, name := range []string{"ops", "dev"} {

@@ -136,6 +136,8 @@ var pageCommands = []pageCommand{
 	{words: "members set", audits: "membership.granted"},
 	{words: "projects create", audits: "project.created"},
 	{words: "projects update", audits: "project.updated"},
+	{words: "roomagents rotate", audits: "room_agent.rotated"},
+	{words: "roomagents delete", audits: "room_agent.deleted"},
 	{words: "rooms delete", audits: "room.deleted"},
 	{words: "agents revoke", audits: "agent.token.revoked"},
 	{words: "projects archive", audits: "project.archived"},

@@ -21,7 +21,7 @@ const (
 	connectionKeys = "id connection_id agent scope filter spawn_capable cursor processed head lag generation claims placements transport " +
 		"attached held last_beat_at last_beat_age_ms beats protocol declared client client_version opened_at attached_at role_lease"
 	roomAgentKeys = "id name display_name icon_url description owner type connector_type connection_model command_capabilities status " +
-		"connections addressable owner_only open_command reacts_to deaf policy key_set_at created_at updated_at"
+		"connections watched addressable owner_only open_command reacts_to deaf policy key_set_at created_at updated_at"
 )
 
 // TestRoomShapes holds the answers to the shapes of the API reference.
