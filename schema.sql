@@ -657,7 +657,9 @@ CREATE TABLE room_agents (
   key_set_at       INTEGER NOT NULL,
   created_at       INTEGER NOT NULL,
   updated_at       INTEGER NOT NULL,
-  watched          INTEGER CHECK (watched IN (0, 1)) -- being offline needs attention; NULL: nobody has chosen
+  watched          INTEGER CHECK (watched IN (0, 1)), -- being offline needs attention; NULL: nobody has chosen
+  order_mode       TEXT    NOT NULL DEFAULT '' CHECK (order_mode IN ('', 'script', 'conversation', 'mcp')), -- '': it takes no orders
+  verbs            TEXT    NOT NULL DEFAULT '' -- the usages that its script declares, one on each line
 ) STRICT;
 
 CREATE INDEX room_agents_owner ON room_agents (owner_no);
@@ -886,53 +888,57 @@ CREATE TABLE room_proposals (
 ) STRICT;
 CREATE INDEX room_proposals_open ON room_proposals (room_agent_no) WHERE state IN ('pending', 'running');
 
--- Agents for which a runner has started: each message that addresses them queues a run.
-CREATE TABLE room_runners (
-  room_agent_no INTEGER PRIMARY KEY REFERENCES room_agents (room_agent_no) ON DELETE CASCADE,
-  needs_mention INTEGER NOT NULL DEFAULT 0 CHECK (needs_mention IN (0, 1)) -- its program takes no follow-ups
+-- What an agent with a runner or an MCP host was asked. It is stored with its message, and outlives the membership.
+CREATE TABLE room_orders (
+  order_no       INTEGER PRIMARY KEY,
+  id             BLOB    NOT NULL UNIQUE CHECK (length(id) = 16),
+  room_agent_no  INTEGER NOT NULL REFERENCES room_agents (room_agent_no) ON DELETE CASCADE,
+  room_no        INTEGER NOT NULL,
+  thread_no      INTEGER NOT NULL,          -- item number of the thread's root
+  item_no        INTEGER NOT NULL REFERENCES room_items (item_no), -- whose event delivers it: its message, or a later notice
+  message_no     INTEGER NOT NULL,          -- the item with its text
+  parent_no      INTEGER REFERENCES room_orders (order_no) ON DELETE SET NULL, -- whose agent has handed it on
+  is_hand_off    INTEGER NOT NULL DEFAULT 0 CHECK (is_hand_off IN (0, 1)), -- an agent gave it to a script explicitly
+  requester_kind TEXT    NOT NULL CHECK (requester_kind IN ('agent', 'person', 'platform')), -- who began the chain, as in room_items
+  requester_no   INTEGER NOT NULL,
+  requester_id   TEXT    NOT NULL,
+  requester_name TEXT    NOT NULL,
+  floor          INTEGER NOT NULL,          -- of the agent when it was queued; differs after a restore
+  state          TEXT    NOT NULL CHECK (state IN ('queued', 'running', 'done', 'failed', 'cancelled')),
+  hold           TEXT    NOT NULL DEFAULT '' CHECK (hold IN ('', 'paused', 'unconfirmed')),
+  reason         TEXT    NOT NULL DEFAULT '', -- why it has ended; of a running one, why it is to stop
+  stopped_by     TEXT    NOT NULL DEFAULT '',
+  exit_status    INTEGER NOT NULL DEFAULT 0,
+  progress       TEXT    NOT NULL DEFAULT '',
+  run_no         INTEGER,                   -- the later order whose run took it along, and whose state it follows
+  token_hash     TEXT    UNIQUE CHECK (length(token_hash) = 64),
+  context_from   INTEGER,                   -- first and last item number of what its run got from other threads
+  context_to     INTEGER,
+  is_edited      INTEGER NOT NULL DEFAULT 0 CHECK (is_edited IN (0, 1)), -- its message was edited while it ran
+  is_unreachable INTEGER NOT NULL DEFAULT 0 CHECK (is_unreachable IN (0, 1)), -- contact with its runner is lost
+  is_failing     INTEGER NOT NULL DEFAULT 0 CHECK (is_failing IN (0, 1)), -- it failed, and the agent has had no success since
+  may_continue   INTEGER NOT NULL DEFAULT 0 CHECK (may_continue IN (0, 1)), -- it ended without evidence that the work has
+  created_at     INTEGER NOT NULL,
+  written_at     INTEGER,                   -- of a bridged message or its last edit; NULL: it was written here
+  started_at     INTEGER,
+  ended_at       INTEGER,
+  stopped_at     INTEGER,                   -- a typed stop also covers what was written before this and a bridge delivers later
+  CHECK ((ended_at IS NULL) = (state IN ('queued', 'running'))),
+  CHECK (hold = '' OR state = 'queued')
 ) STRICT;
 
--- One execution of a runner's command. It is queued with its message and ends with its reply or notice.
-CREATE TABLE room_runs (
-  item_no       INTEGER NOT NULL REFERENCES room_items (item_no),
-  room_agent_no INTEGER NOT NULL,
-  room_no       INTEGER NOT NULL,
-  thread_no     INTEGER NOT NULL,           -- item number of the thread's root
-  floor         INTEGER NOT NULL,           -- of the agent when the run was queued; differs after a restore
-  state         TEXT    NOT NULL CHECK (state IN ('queued', 'running', 'answered', 'ended')),
-  id            BLOB    UNIQUE CHECK (length(id) = 16),        -- NULL: never started
-  token_hash    TEXT    UNIQUE CHECK (length(token_hash) = 64),
-  started_at    INTEGER,
-  is_failing    INTEGER NOT NULL DEFAULT 0 CHECK (is_failing IN (0, 1)), -- it failed, and the agent has had no success since
-  merged_into   INTEGER,                    -- item number of the run that took this message along
-  is_edited     INTEGER NOT NULL DEFAULT 0 CHECK (is_edited IN (0, 1)), -- its question was edited while it ran
-  context_from  INTEGER,                    -- first and last item number of what it got from other threads
-  context_to    INTEGER,
-  written_at    INTEGER,                    -- of a bridged message or its last edit; NULL: it was written here
-  is_unreachable INTEGER NOT NULL DEFAULT 0 CHECK (is_unreachable IN (0, 1)), -- contact with its runner is lost; a stop does not clear it
-  aborted_at    INTEGER,                    -- when it failed or was stopped; in 1970 if that covers no message that a bridge delivers later
-  PRIMARY KEY (item_no, room_agent_no),
-  FOREIGN KEY (room_no, room_agent_no) REFERENCES room_members (room_no, room_agent_no) ON DELETE CASCADE,
-  CHECK ((id IS NULL) = (started_at IS NULL))
-) STRICT, WITHOUT ROWID;
-CREATE INDEX room_runs_aborted ON room_runs (room_no, room_agent_no, aborted_at) WHERE aborted_at IS NOT NULL;
-CREATE INDEX room_runs_by_member ON room_runs (room_no, room_agent_no, item_no);
-CREATE INDEX room_runs_by_thread ON room_runs (thread_no, item_no);
-CREATE INDEX room_runs_failing ON room_runs (room_agent_no, room_no, item_no) WHERE is_failing = 1;
-CREATE INDEX room_runs_merged ON room_runs (merged_into, room_agent_no) WHERE merged_into IS NOT NULL;
-CREATE INDEX room_runs_queued ON room_runs (room_agent_no, item_no) WHERE state = 'queued';
-CREATE UNIQUE INDEX room_runs_running ON room_runs (room_agent_no, thread_no) WHERE state = 'running';
-CREATE INDEX room_runs_unreachable ON room_runs (room_agent_no) WHERE is_unreachable = 1;
-
--- The runs that a notice in another thread has told how to stop. While one is open, a stop in that thread covers the run's thread too.
-CREATE TABLE room_stop_hints (
-  item_no       INTEGER NOT NULL,
-  room_agent_no INTEGER NOT NULL,
-  thread_no     INTEGER NOT NULL,           -- item number of the root of the notice's thread
-  PRIMARY KEY (item_no, room_agent_no, thread_no),
-  FOREIGN KEY (item_no, room_agent_no) REFERENCES room_runs (item_no, room_agent_no) ON DELETE CASCADE
-) STRICT, WITHOUT ROWID;
-CREATE INDEX room_stop_hints_by_thread ON room_stop_hints (thread_no);
+CREATE UNIQUE INDEX room_orders_by_item ON room_orders (item_no, room_agent_no);
+CREATE INDEX room_orders_by_member ON room_orders (room_no, room_agent_no, item_no);
+CREATE INDEX room_orders_by_message ON room_orders (message_no, room_agent_no);
+CREATE INDEX room_orders_by_parent ON room_orders (parent_no) WHERE parent_no IS NOT NULL;
+CREATE INDEX room_orders_by_requester ON room_orders (room_agent_no, requester_no, ended_at);
+CREATE INDEX room_orders_by_run ON room_orders (run_no) WHERE run_no IS NOT NULL;
+CREATE INDEX room_orders_by_thread ON room_orders (thread_no, room_agent_no);
+CREATE INDEX room_orders_failing ON room_orders (room_agent_no, room_no, item_no) WHERE is_failing = 1;
+CREATE INDEX room_orders_open ON room_orders (room_no) WHERE ended_at IS NULL;
+CREATE INDEX room_orders_queued ON room_orders (room_agent_no) WHERE state = 'queued';
+CREATE INDEX room_orders_running ON room_orders (room_agent_no, thread_no) WHERE state = 'running' AND run_no IS NULL;
+CREATE INDEX room_orders_stopped ON room_orders (room_no, room_agent_no, stopped_at) WHERE stopped_at IS NOT NULL;
 
 -- Where a user last had an agent's runner start afresh. Runs get no message from before.
 CREATE TABLE room_resets (
@@ -944,7 +950,7 @@ CREATE TABLE room_resets (
   PRIMARY KEY (room_no, room_agent_no, thread_no)
 ) STRICT, WITHOUT ROWID;
 
--- The agents that any version of an edited message was meant for. No further edit addresses them.
+-- The clients that any version of an edited message was meant for. No further edit addresses them.
 CREATE TABLE room_edit_recipients (
   item_no       INTEGER NOT NULL REFERENCES room_items (item_no) ON DELETE CASCADE,
   room_agent_no INTEGER NOT NULL,
@@ -1097,7 +1103,7 @@ CREATE TRIGGER room_roles_removed AFTER DELETE ON room_roles BEGIN
   UPDATE rooms SET cast_revision = random() WHERE room_no = OLD.room_no;
 END;
 
-CREATE TRIGGER room_agents_changed AFTER UPDATE OF name, owner_no, connection_model, profile, policy ON room_agents BEGIN
+CREATE TRIGGER room_agents_changed AFTER UPDATE OF name, owner_no, connection_model, profile, policy, order_mode, verbs ON room_agents BEGIN
   UPDATE rooms SET cast_revision = random()
   WHERE room_no IN (SELECT room_no FROM room_members WHERE room_agent_no = NEW.room_agent_no);
 END;

@@ -23,10 +23,10 @@ type roomAgent struct {
 
 // sqlRoomAgent selects the fields of a roomAgent from room_agents a.
 const sqlRoomAgent = `SELECT a.room_agent_no, a.id, a.name, ` + room.AgentWatchedSQL + ` AS wants_watch,
-	EXISTS (SELECT 1 FROM room_runners n WHERE n.room_agent_no = a.room_agent_no),
+	a.order_mode IN ('script', 'conversation'),
 	EXISTS (SELECT 1 FROM people p WHERE p.person_no = a.owner_no AND p.agents_suspended),
 	EXISTS (SELECT 1 FROM room_receipts t WHERE t.room_agent_no = a.room_agent_no),
-	EXISTS (SELECT 1 FROM room_runs r WHERE r.room_agent_no = a.room_agent_no AND r.state = 'queued') AS has_runs FROM room_agents a `
+	EXISTS (SELECT 1 FROM room_orders r WHERE r.room_agent_no = a.room_agent_no AND r.state = 'queued' AND r.hold = '') AS has_runs FROM room_agents a `
 
 func scanRoomAgent(row *store.Row) (a roomAgent, err error) {
 	err = row.Scan(&a.no, &a.id, &a.name, &a.wantsWatch, &a.hasRunner, &a.isSuspended, &a.hasReceipts, &a.hasRuns)
@@ -79,7 +79,7 @@ type keptEvent struct {
 // A runner takes its mentions as runs, whether or not it has seen their events.
 const sqlAddressed = `SELECT e.sequence, e.item_no, e.room_no, e.queued_at,
 EXISTS (SELECT 1 FROM room_handled h WHERE h.room_agent_no = e.room_agent_no AND h.sequence = e.sequence)
-	OR EXISTS (SELECT 1 FROM room_runs n WHERE n.item_no = e.item_no AND n.room_agent_no = e.room_agent_no AND n.state <> 'queued')
+	OR EXISTS (SELECT 1 FROM room_orders n WHERE n.item_no = e.item_no AND n.room_agent_no = e.room_agent_no AND (n.state <> 'queued' OR n.hold <> ''))
 FROM room_events_unrolled e CROSS JOIN room_items m ON m.item_no = e.item_no
 WHERE e.room_agent_no = ? AND e.kind = 1 AND e.flag = 1 AND m.deleted_at IS NULL`
 
@@ -94,9 +94,9 @@ func selectAddressed(tx store.Reader, agentNo int64) ([]keptEvent, error) {
 }
 
 // Nothing expires the runs of a runner that never returns, so only the oldest are read.
-const sqlQueuedRuns = `SELECT n.item_no, n.room_no, i.created_at - i.ahead FROM room_runs n INDEXED BY room_runs_queued
+const sqlQueuedRuns = `SELECT n.item_no, n.room_no, i.created_at - i.ahead FROM room_orders n INDEXED BY room_orders_queued
 CROSS JOIN room_items i ON i.item_no = n.item_no
-WHERE n.room_agent_no = ? AND n.state = 'queued' AND i.deleted_at IS NULL ORDER BY n.item_no LIMIT 1000`
+WHERE n.room_agent_no = ? AND n.state = 'queued' AND n.hold = '' AND i.deleted_at IS NULL ORDER BY n.order_no LIMIT 1000`
 
 // selectQueuedRuns returns the messages that wait for the agent's runner, by room and newest first.
 func selectQueuedRuns(tx store.Reader, agentNo int64) (map[int64][]keptEvent, error) {
@@ -138,7 +138,7 @@ func selectFailingAgents(tx store.Reader) ([]failingAgent, error) {
 	return store.All(tx, func(row *store.Row) (a failingAgent, err error) {
 		err = row.Scan(&a.id, &a.name, &a.runs, &a.firstItemNo, &a.since)
 		return a, err
-	}, `SELECT a.id, a.name, count(*), min(n.item_no), n.started_at FROM room_runs n INDEXED BY room_runs_failing
+	}, `SELECT a.id, a.name, count(*), min(n.item_no), n.started_at FROM room_orders n INDEXED BY room_orders_failing
 		CROSS JOIN room_agents a ON a.room_agent_no = n.room_agent_no
 		WHERE n.is_failing = 1 GROUP BY n.room_agent_no, n.room_no ORDER BY min(n.item_no)`)
 }
@@ -163,14 +163,14 @@ func selectMember(tx store.Reader, roomNo int64, agentID uuid.UUID) (roomAgent, 
 
 // selectRunOf finds a message, and whether the agent's runner was to get it and has got it.
 func selectRunOf(tx store.Reader, agentNo int64, messageID uuid.UUID) (itemNo int64, hasRun, started bool, err error) {
-	err = tx.QueryRow(`SELECT i.item_no, n.item_no IS NOT NULL, coalesce(n.started_at, n.merged_into) IS NOT NULL FROM room_items i
-		LEFT JOIN room_runs n ON n.item_no = i.item_no AND n.room_agent_no = ? WHERE i.id = ?`, agentNo, messageID).Scan(&itemNo, &hasRun, &started)
+	err = tx.QueryRow(`SELECT i.item_no, n.item_no IS NOT NULL, n.started_at IS NOT NULL FROM room_items i
+		LEFT JOIN room_orders n ON n.item_no = i.item_no AND n.room_agent_no = ? WHERE i.id = ?`, agentNo, messageID).Scan(&itemNo, &hasRun, &started)
 	return itemNo, hasRun, started, err
 }
 
 // isFailureCleared reports whether the agent's failed run for the message at a position no longer counts against it.
 func isFailureCleared(tx store.Reader, agentNo, roomNo int64, position string) (cleared bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_items i CROSS JOIN room_runs n USING (item_no)
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_items i CROSS JOIN room_orders n USING (item_no)
 		WHERE i.room_no = ? AND i.position = CAST(? AS INTEGER) AND n.room_agent_no = ? AND NOT n.is_failing)`, roomNo, position, agentNo).Scan(&cleared)
 	return cleared, err
 }

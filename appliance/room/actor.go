@@ -27,6 +27,8 @@ type Actor struct {
 	Admin   bool  // those rights are an admin's (rooms A.6)
 	Guest   bool  // they are a guest's: see permission.go
 
+	OrderID uuid.UUID // of an agent that a run token has proved: the order that it is working on
+
 	PublicOnly bool // acts through a key without rooms:read, which overrides being an admin, an owner or a member, except to post
 }
 

@@ -79,6 +79,9 @@ type Agent struct {
 	// had a runner.
 	Watched bool
 
+	Mode  OrderMode
+	Verbs []string // the usages that its script declares; set only in a Cast
+
 	AllowsBridgeGuests bool // of the room's bridge; set only in a Cast
 
 	Run *RunScope // set when a run token proved the agent, not its key
@@ -86,7 +89,11 @@ type Agent struct {
 
 // Actor is the agent as whoever does something.
 func (a Agent) Actor() Actor {
-	return Actor{Kind: KindAgent, No: a.No, ID: a.ID, Name: a.Name, OwnerNo: a.OwnerNo, Admin: a.OwnerAdmin, Guest: a.OwnerGuest}
+	actor := Actor{Kind: KindAgent, No: a.No, ID: a.ID, Name: a.Name, OwnerNo: a.OwnerNo, Admin: a.OwnerAdmin, Guest: a.OwnerGuest}
+	if a.Run != nil {
+		actor.OrderID = a.Run.OrderID
+	}
+	return actor
 }
 
 // Ignores reports whether the sender is a guest of a bridge that the agent's owner has not allowed.

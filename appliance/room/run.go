@@ -9,9 +9,6 @@ import (
 // HeaderRun makes a post the reply of the run that it names.
 const HeaderRun = "X-Signalbox-Run-Id"
 
-// HeaderNeedsMention, with the value "true", is RunReport.NeedsMention for a reply.
-const HeaderNeedsMention = "X-Signalbox-Needs-Mention"
-
 // CodeRunEnded refuses a second outcome of a run.
 const CodeRunEnded = "run_ended"
 
@@ -19,6 +16,7 @@ const CodeRunEnded = "run_ended"
 type RunScope struct {
 	Room     Ref
 	ThreadID uuid.UUID
+	OrderID  uuid.UUID
 }
 
 // RunPoll is a runner's request for work. It also renews the leases of the runs that it lists.
@@ -27,16 +25,17 @@ type RunPoll struct {
 	Running  []uuid.UUID `json:"running"`
 	// TokenHash asks for a run, and is the SHA-256 of its token. It is also the idempotency key: a runner offers the same one
 	// until it is used, so a lost response loses no run.
-	TokenHash     string `json:"token_sha256"`
-	MaxTurns      int    `json:"max_turns"`
-	MaxAgeSeconds int64  `json:"max_age_seconds"`
-	// NeedsMention, with Starting, says before any run that the program takes no follow-ups.
-	NeedsMention bool `json:"needs_mention,omitempty"`
+	TokenHash     string               `json:"token_sha256"`
+	MaxTurns      int                  `json:"max_turns"`
+	MaxAgeSeconds int64                `json:"max_age_seconds"`
+	Conversation  bool                 `json:"conversation,omitempty"` // the program reads its thread; otherwise it is a script
+	Verbs         []string             `json:"verbs,omitempty"`        // the usages of a script
+	Progress      map[uuid.UUID]string `json:"progress,omitempty"`     // by run
 }
 
 // RunPolled is the response to a RunPoll.
 type RunPolled struct {
-	Ended     []uuid.UUID `json:"ended"` // of those listed as running; not those that a restore has lost
+	Ended     []uuid.UUID `json:"ended"` // or are to stop, of those listed as running; not those that a restore has lost
 	TokenUsed bool        `json:"token_used"`
 	Run       *RunInput   `json:"run"`
 }
@@ -53,6 +52,10 @@ type RunInput struct {
 	Truncated    bool         `json:"truncated"` // older messages are missing from Thread
 	Message      RunMessage   `json:"message"`   // the last of MessageIDs, with the texts and files of them all
 
+	Requester RunRequester `json:"requester"`
+	Verb      string       `json:"verb"` // as the script has declared it; "" if it has no verbs
+	Args      string       `json:"args"` // the rest of the line that addresses a script
+
 	MessageIDs       []uuid.UUID  `json:"message_ids"`
 	ConversationID   uuid.UUID    `json:"conversation_id"` // of the agent in this thread or direct chat, until a reset
 	Earlier          []RunMessage `json:"earlier"`         // what the room said before the thread began
@@ -60,6 +63,13 @@ type RunInput struct {
 	Withheld         int          `json:"withheld"` // requests in other threads that the agent's policy refuses
 	MaxReplyBytes    int          `json:"max_reply_bytes"`
 	MaxFileBytes     int64        `json:"max_file_bytes"`
+}
+
+// RunRequester is who began the chain of a run's order.
+type RunRequester struct {
+	Name string    `json:"name"`
+	ID   string    `json:"id"`
+	Kind ActorKind `json:"kind"`
 }
 
 // RunMessage is a message of a RunInput.
@@ -72,6 +82,7 @@ type RunMessage struct {
 	At          time.Time `json:"at"`
 	Attachments []RunFile `json:"attachments"`
 	Untrusted   bool      `json:"untrusted"` // from the server, or from a sender who may not address the agent
+	Cancelled   bool      `json:"cancelled"` // it was an order to the agent, and is not to be carried out
 }
 
 // RunFile is an attachment of a RunMessage.
@@ -104,6 +115,5 @@ type RunReport struct {
 	Detail string     `json:"detail,omitempty"` // for the agent's owner
 	// ProcessesGone says that the runner has evidence that no process of the run is left.
 	ProcessesGone bool `json:"processes_gone,omitempty"`
-	// NeedsMention says that the program takes no follow-ups, as when it has not read its input.
-	NeedsMention bool `json:"needs_mention,omitempty"`
+	ExitStatus    int  `json:"exit_status,omitempty"`
 }

@@ -10,23 +10,27 @@ import (
 // ParseTyped reads what a person typed: a text that starts with ! and a letter is a command and not a message (rooms D.7). The
 // name comes in lower case and without the !, and may be unknown; args is the rest, trimmed.
 //
-// A stop that is missed lets an agent go on, so it may also end in punctuation, follow the mention of whom it means, or have the space
-// that a phone adds after the !.
+// A command for an order that is missed would be taken for a message. So it may also end in punctuation, follow the mention of whom it
+// means, or have the space that a phone adds after the !.
 func ParseTyped(text string) (name, args string, ok bool) {
 	word, rest := cutWord(text)
-	if word == "!" && strings.EqualFold(strings.TrimRight(rest, punctuation), "stop") {
-		return "stop", "", true
+	if bare := strings.ToLower(strings.TrimRight(rest, punctuation)); word == "!" && isOrderControl(bare) {
+		return bare, "", true
 	}
 	target := strings.TrimRight(word, punctuation)
 	if len(target) < 2 || target[0] != '@' {
 		return parseCommand(word, rest)
 	}
 	name, args, _ = parseCommand(cutWord(rest))
-	command, everyAgent, _ := AgentCommand(name)
-	if command != CommandInterrupt || everyAgent {
+	if !isOrderControl(name) {
 		return "", "", false
 	}
 	return name, strings.TrimSpace(target + " " + args), true
+}
+
+func isOrderControl(name string) bool {
+	command, everyAgent, _ := AgentCommand(name)
+	return command == CommandInterrupt && !everyAgent || name == CommandAgain || name == CommandGo
 }
 
 const punctuation = ".,:;!?…"
@@ -47,7 +51,7 @@ func parseCommand(word, rest string) (name, args string, ok bool) {
 	}
 	name = strings.ToLower(name)
 	bare := strings.TrimRight(name, punctuation)
-	if command, _, _ := AgentCommand(bare); command == CommandInterrupt {
+	if command, _, _ := AgentCommand(bare); command == CommandInterrupt || isOrderControl(bare) {
 		name = bare
 	}
 	return name, rest, true
@@ -62,6 +66,8 @@ var TypedCommands = []TypedCommand{
 	{CommandCompact, "@agent", "Have it shorten its context"},
 	{CommandInterrupt, "@agent", "Stop what it is doing"},
 	{"stop", "@agent", "The same as !interrupt"},
+	{CommandAgain, "@agent", "Run this thread's order again"},
+	{CommandGo, "", "Go on with a paused order, or confirm one"},
 	{CommandReset + allAgents, "", "Reset every agent here"},
 	{CommandCompact + allAgents, "", "Compact every agent here"},
 	{CommandInterrupt + allAgents, "", "Interrupt every agent here"},
@@ -77,6 +83,12 @@ const (
 	CommandReset     = "reset"
 	CommandCompact   = "compact"
 	CommandInterrupt = "interrupt"
+)
+
+// The commands that start orders.
+const (
+	CommandAgain = "again"
+	CommandGo    = "go"
 )
 
 const allAgents = "-all-agents"

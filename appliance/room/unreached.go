@@ -64,17 +64,6 @@ func (m Mentionable) unreached(body string, subject func(word string) string) (w
 	return warnings
 }
 
-// LikelyMeant reports whether one of the first mentions is one of the names, exactly or with a typo.
-func (m Mentionable) LikelyMeant(body string) bool {
-	if !strings.Contains(body, "@") {
-		return false
-	}
-	names := append(m.spellings(), m.VacantRoles...)
-	return slices.ContainsFunc(mentionWord.FindAllStringSubmatch(proseOf(body), maxUnreached), func(match []string) bool {
-		return likelyName(match[1], names) != ""
-	})
-}
-
 func (m Mentionable) spellings() []string {
 	known := slices.Clone(m.Agents)
 	for _, user := range append([]string{EveryoneName}, m.Users...) {
@@ -148,21 +137,6 @@ func StrikesOut(body string, member *Member, role string) bool {
 		return true
 	}
 	return mentions(struck) && !mentions(OwnWords(body))
-}
-
-var salutation = regexp.MustCompile(`^\s*(?:@([\pL\pN_][\pL\pN._-]*)|([\pL\pN._ -]+)[,:]\s)`)
-
-// OpensToOther reports whether a text begins by turning to somebody other than the member: with any other @name, or with one
-// of the names and a comma or colon.
-func (m Mentionable) OpensToOther(body string, member *Member) bool {
-	match := salutation.FindStringSubmatch(body)
-	switch {
-	case match == nil:
-		return false
-	case match[1] != "":
-		return likelyName(match[1], []string{member.Agent.Name, member.Alias}) == ""
-	}
-	return slices.ContainsFunc(m.spellings(), func(name string) bool { return strings.EqualFold(name, match[2]) })
 }
 
 // likelyName finds the name that the word is without its closing punctuation, or else with one typo corrected.

@@ -21,6 +21,7 @@ import (
 	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/loopback"
 	"signalbox/appliance/kit/secret"
+	"signalbox/appliance/room"
 	"signalbox/appliance/room/timeline"
 	"signalbox/commands/cli"
 	"signalbox/transport/roomrunner"
@@ -47,19 +48,25 @@ func newRoomAgentsRunCommand(opts *cli.Options) *cobra.Command {
 		Long: `Make any program a room agent. For each message that addresses the agent, COMMAND starts with the room's instructions and
 the conversation on stdin. Its standard output is posted as the reply, with the files that it leaves in $ROOM_OUTPUT_DIR.
 
-If COMMAND reads its stdin, replies in its thread start it without a mention. Add --require-mention for a script that must not
-run again by accident, such as a deploy.
+COMMAND is a script: it runs one order at a time, needs a mention, and no reply starts it again. With --verb it takes only the
+orders that you name. For a model, pass --conversation: it then gets every reply in its threads, and may print nothing.
 
 The agent's SWITCH_ variables come from --env-file or the environment. COMMAND gets a token for its run instead ($ROOM_TOKEN,
 for $ROOM_MCP_URL), and runs as you, in the current directory. If you can administer the server on this machine, so can COMMAND.
 The runner therefore refuses to start there, unless you add --trusted.`,
-		Example: `  signalbox roomagents run --env-file bot.env -- ./answer.sh
-  signalbox roomagents run --env-file bot.env --concurrency 1 -- ollama run --nowordwrap llama3.2`,
+		Example: `  signalbox roomagents run --env-file bot.env --verb 'deploy VERSION' --verb status -- ./deploy.sh
+  signalbox roomagents run --env-file bot.env --conversation -- ollama run --nowordwrap llama3.2`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r.Command = args
 			if err := r.check(); err != nil {
 				return err
+			}
+			if !r.Conversation && r.Concurrency > 1 && cmd.Flags().Changed("concurrency") {
+				opts.Out.Say("warning: --concurrency needs --conversation; a script runs one order at a time")
+			}
+			if !r.Conversation {
+				r.Concurrency = 1
 			}
 			if lacksInterpreter(args[0]) { // no refusal: binfmt_misc can make any file executable
 				opts.Out.Say("warning: %s will probably fail to start: %s", args[0], roomrunner.ScriptAdvice)
@@ -83,9 +90,13 @@ The runner therefore refuses to start there, unless you add --trusted.`,
 	f.StringVar(&r.envFile, "env-file", "", "file with the agent's variables, as written by roomagents register --out")
 	f.StringArrayVar(&r.pass, "env", nil, "name of a variable to pass on to the command (repeatable)")
 	f.StringVar(&r.input, "input", "text", "format of the command's stdin: text or json")
-	f.BoolVar(&r.RequireMention, "require-mention", false, "ignore replies without a mention, even if the command reads its stdin")
+	f.BoolVar(&r.Conversation, "conversation", false, "give the command every reply in its threads, as a model needs")
+	f.Bool("require-mention", false, "treat the command as a script, which is the default")
+	f.StringArrayVar(&r.Verbs, "verb", nil, "an order that the script takes, such as 'deploy VERSION'; other text gets the usage (repeatable)")
+	cmd.MarkFlagsMutuallyExclusive("conversation", "require-mention")
+	cmd.MarkFlagsMutuallyExclusive("conversation", "verb")
 	f.BoolVar(&r.trusted, "trusted", false, "run the command although it could administer the server; never for a model")
-	f.IntVar(&r.Concurrency, "concurrency", 4, "most commands running at once; a thread or direct chat has one at a time")
+	f.IntVar(&r.Concurrency, "concurrency", 4, "most conversations at once; a script runs one order at a time")
 	f.IntVar(&r.MaxTurns, "max-turns", 10, "most runs that other agents can start in a room until a user addresses the agent or writes in the thread")
 	cli.DurationVar(f, &r.Timeout, "timeout", 10*time.Minute, "time limit of one run")
 	cli.DurationVar(f, &r.MaxAge, "max-age", 24*time.Hour, "a message that has waited longer gets a notice instead of a run")
@@ -104,6 +115,9 @@ func (r *runnerFlags) check() error {
 		return cli.Usagef("--timeout: must be positive")
 	case r.MaxAge < time.Second:
 		return cli.Usagef("--max-age: must be at least 1s")
+	}
+	if err := room.CheckVerbs("--verb", r.Verbs); err != nil {
+		return cli.Usagef("%w", err)
 	}
 	if _, err := exec.LookPath(r.Command[0]); err != nil {
 		return cli.Usagef("COMMAND: %w", err)

@@ -17,9 +17,9 @@ func (a *API) listRoomRuns(c *call) ([]shape.RoomRun, error) {
 	return each(runs, showRoomRun), a.mayHear(ctx, by, r)
 }
 
-func showRoomRun(r *timeline.Run) shape.RoomRun {
+func showRoomRun(r *timeline.Order) shape.RoomRun {
 	return shape.RoomRun{ID: r.ID.String(), Agent: shape.Named{ID: r.AgentID.String(), Name: r.AgentName}, MessageID: r.MessageID.String(),
-		ThreadID: r.ThreadID.String(), StartedAt: shape.Time(r.StartedAt), MayStop: r.MayStop}
+		ThreadID: r.ThreadID.String(), StartedAt: shape.Time(r.StartedAt), MayStop: r.MayCancel}
 }
 
 func (a *API) stopRoomRun(c *call) (none, error) {
@@ -34,5 +34,5 @@ func (a *API) stopRoomRun(c *call) (none, error) {
 	if err := a.mayHear(ctx, by, r); err != nil {
 		return none{}, err
 	}
-	return none{}, a.Rooms.Timeline.StopRun(ctx, by, r.No, id)
+	return none{}, a.Rooms.Timeline.CancelOrder(ctx, by, r.No, id)
 }

@@ -55,6 +55,5 @@ func readRun(r *http.Request, d *timeline.Draft) error {
 		return fault.Field(room.HeaderRun, "must be a UUID")
 	}
 	d.RunID = id
-	d.NeedsMention = r.Header.Get(room.HeaderNeedsMention) == "true"
 	return nil
 }

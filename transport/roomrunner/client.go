@@ -73,6 +73,7 @@ func (r *runner) transfer(ctx context.Context, do func(context.Context) error) e
 
 func (r *runner) poll(ctx context.Context, p room.RunPoll) (out room.RunPolled, err error) {
 	p.MaxTurns, p.MaxAgeSeconds = r.MaxTurns, int64(r.MaxAge.Seconds())
+	p.Conversation, p.Verbs = r.Conversation, r.Verbs
 	err = r.call(ctx, http.MethodPost, r.agentPath("/runs/poll"), p, nil, &out)
 	switch e := refusal(err); {
 	case e == nil:

@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -16,11 +17,15 @@ import (
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/kit/secret"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/appliance/room"
 )
 
 // reportGrace is how long a stopping runner tries to deliver outcomes. The rest count as interrupted at its next start.
 const reportGrace = 5 * time.Second
+
+// maxArgs bounds the bytes of ROOM_ARGS, because the system refuses to start a program with a very long variable.
+const maxArgs = 64 << 10
 
 // job is one run on this machine.
 type job struct {
@@ -29,13 +34,13 @@ type job struct {
 	token secret.Text
 	log   zerolog.Logger
 
+	cancel  context.CancelCauseFunc
+	scratch atomic.Pointer[string] // its directory, once that exists
+
 	diagnostics  string // the end of a failed command's output
 	mayBeRunning bool   // there is no evidence that all its processes are gone
-	readInput    bool
+	exitStatus   int
 }
-
-// needsMention reports whether a follow-up must not start the program. One that has not read its input would do the same again.
-func (j *job) needsMention() bool { return j.RequireMention || !j.readInput }
 
 // failure is an error for which the room has its own notice.
 type failure room.RunFailure
@@ -64,15 +69,17 @@ func (j *job) execute(ctx context.Context) (out reply, err error) {
 	if err := errors.Join(os.Mkdir(inDir, 0o700), os.Mkdir(outDir, 0o700), os.Mkdir(tmpDir, 0o700)); err != nil {
 		return out, err
 	}
+	j.scratch.Store(&scratch)
 	j.fetchAttachments(ctx, inDir)
-	stdin, err := prompt(j.in, j.JSON)
+	stdin, err := prompt(j.in, j.JSON, j.Conversation)
 	if err != nil {
 		return out, err
 	}
-	env := slices.Concat([]string{"TMPDIR=" + tmpDir}, j.Env, j.variables(), []string{"ROOM_INPUT_DIR=" + inDir, "ROOM_OUTPUT_DIR=" + outDir})
+	env := slices.Concat([]string{"TMPDIR=" + tmpDir}, j.Env, j.variables(),
+		[]string{"ROOM_INPUT_DIR=" + inDir, "ROOM_OUTPUT_DIR=" + outDir, "ROOM_PROGRESS=" + filepath.Join(scratch, progressFile)})
 	result, err := runProcess(ctx, j.Command, env, stdin, scratch)
 	j.mayBeRunning = result.mayBeRunning
-	j.readInput = result.readInput
+	j.exitStatus = result.exitStatus
 	j.logLeftovers(result)
 	stderr := result.stderr
 	if stderr != "" {
@@ -86,6 +93,9 @@ func (j *job) execute(ctx context.Context) (out reply, err error) {
 			j.log.Info().Str("stdout", lastBytes(stdout)).Msg("command output")
 		}
 		return out, err
+	}
+	if j.Conversation && strings.Trim(stdout, "` \n") == passReply {
+		stdout = ""
 	}
 	out = j.collect(outDir)
 	out.text, out.flooded = stdout, flooded
@@ -120,6 +130,10 @@ func (j *job) variables() []string {
 		"ROOM_SENDER=" + m.Sender,
 		"ROOM_SENDER_ID=" + m.SenderID,
 		"ROOM_SENDER_KIND=" + string(m.SenderKind),
+		"ROOM_REQUESTER=" + in.Requester.Name,
+		"ROOM_REQUESTER_ID=" + in.Requester.ID,
+		"ROOM_VERB=" + in.Verb,
+		"ROOM_ARGS=" + truncate.Bytes(strings.ReplaceAll(in.Args, "\x00", ""), maxArgs),
 		"ROOM_MCP_URL=" + j.Client.Endpoint + "/mcp",
 		"ROOM_OPS_URL=" + j.Client.Endpoint + j.agentPath("/ops"),
 		"ROOM_TOKEN=" + j.token.Reveal(),
@@ -137,7 +151,11 @@ var secretVariable = regexp.MustCompile(`(?is)^[^=]*(?:key|token|secret|pass)[^=
 
 // detail tells the agent's owner why the run failed. Programs tend to quote the API key that was refused.
 func (j *job) detail(err error) string {
-	text := j.clean(err.Error() + "\n" + j.diagnostics)
+	return j.withoutSecrets(err.Error() + "\n" + j.diagnostics)
+}
+
+func (j *job) withoutSecrets(text string) string {
+	text = j.clean(text)
 	for _, variable := range j.Env {
 		match := secretVariable.FindStringSubmatch(variable)
 		if match != nil {
@@ -184,13 +202,17 @@ func (j *job) deliver(ctx, serving context.Context, out reply, err error) (close
 	case serving.Err() != nil:
 		reason = failure(room.RunInterrupted)
 	}
-	j.log.Warn().Err(err).Str("reason", string(reason)).Msg("run ended without a reply")
+	level := zerolog.WarnLevel
+	if reason == failure(room.RunNoOutput) {
+		level = zerolog.InfoLevel
+	}
+	j.log.WithLevel(level).Err(err).Str("reason", string(reason)).Msg("run ended without a reply")
 	return j.fail(ctx, room.RunReport{ID: j.in.ID, Reason: room.RunFailure(reason), Detail: j.detail(err)})
 }
 
 func (j *job) fail(ctx context.Context, report room.RunReport) (closed bool) {
 	report.ProcessesGone = !j.mayBeRunning
-	report.NeedsMention = j.needsMention()
+	report.ExitStatus = j.exitStatus
 	err := j.call(ctx, http.MethodPost, j.agentPath("/runs/fail"), report, nil, nil)
 	if err != nil && !hasEnded(err) {
 		j.log.Warn().Err(err).Msg("cannot report the run; the server will post that it has no result")

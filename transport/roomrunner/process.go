@@ -28,7 +28,7 @@ type processResult struct {
 	stopped        bool  // it did not exit by itself
 	streamErr      error // why background processes cannot go on printing
 	mayBeRunning   bool  // there is no evidence that all its processes are gone
-	readInput      bool  // to its end, where the message is
+	exitStatus     int   // 0 unless it exited by itself with another
 }
 
 // runProcess runs a command under a supervisor. If ctx ends first, its processes are stopped and the error is the cause.
@@ -50,10 +50,9 @@ func runProcess(ctx context.Context, argv, env []string, stdin, scratch string) 
 		return processResult{}, fmt.Errorf("start the supervisor: %w", err)
 	}
 	exit := s.run(ctx, startRequest{Argv: argv, Scratch: scratch})
-	readInput := pipes.inputWasRead()
 	streamErr := pipes.close()
 	result := processResult{stdout: out.text.String(), stderr: log.text, stopped: exit.Stopped, mayBeRunning: !exit.Gone, streamErr: streamErr,
-		readInput: readInput}
+		exitStatus: exit.Status}
 	switch {
 	case exit.Stopped:
 		return result, context.Cause(ctx)

@@ -145,15 +145,3 @@ func TestBackgroundProcessOutlivesItsRun(t *testing.T) {
 		})
 	}
 }
-
-func TestTheRunnerSeesWhetherTheInputWasRead(t *testing.T) {
-	for script, want := range map[string]bool{"true": false, "read line": false, "exec </dev/null; cat": false, "cat": true, "x=$(cat)": true} {
-		for _, lines := range []int{2, 10000} {
-			input := strings.Repeat("more than a pipe holds\n", lines)
-			got, err := runProcess(t.Context(), []string{"sh", "-c", script}, []string{"PATH=" + os.Getenv("PATH")}, input, t.TempDir())
-			if err != nil || got.readInput != want {
-				t.Errorf("%q with %d lines: read %t, %v", script, lines, got.readInput, err)
-			}
-		}
-	}
-}

@@ -180,13 +180,7 @@ func (j *job) post(ctx context.Context, out reply) error {
 	return j.call(ctx, http.MethodPost, j.agentPath("/message"), message, j.replyHeader(), nil)
 }
 
-func (j *job) replyHeader() http.Header {
-	h := http.Header{room.HeaderRun: {j.in.ID.String()}}
-	if j.needsMention() {
-		h.Set(room.HeaderNeedsMention, "true")
-	}
-	return h
-}
+func (j *job) replyHeader() http.Header { return http.Header{room.HeaderRun: {j.in.ID.String()}} }
 
 func (j *job) upload(ctx context.Context, out reply) error {
 	var body bytes.Buffer

@@ -29,7 +29,8 @@ type Options struct {
 	Command        []string
 	Env            []string // of the command, beside the variables of its run
 	JSON           bool     // the form of its standard input
-	RequireMention bool     // the command takes no follow-ups, although it may read its input
+	Conversation   bool     // the command gets every reply in its threads; otherwise it is a script
+	Verbs          []string // the usages of a script
 	Concurrency    int
 	MaxTurns       int
 	Timeout        time.Duration
@@ -48,7 +49,7 @@ type runner struct {
 	work  sync.WaitGroup
 
 	mu      sync.Mutex
-	running map[uuid.UUID]context.CancelCauseFunc // until the server has the outcome
+	running map[uuid.UUID]*job // until the server has the outcome
 }
 
 var errReplaced = fault.New(fault.Conflict, "another runner has started for this agent")
@@ -59,9 +60,9 @@ func Run(ctx context.Context, o Options) error {
 	if err := hideProcess(); err != nil {
 		return fmt.Errorf("hide the agent's key from commands: %w", err)
 	}
-	r := &runner{Options: o, hints: make(chan struct{}, 1), running: map[uuid.UUID]context.CancelCauseFunc{}}
+	r := &runner{Options: o, hints: make(chan struct{}, 1), running: map[uuid.UUID]*job{}}
 	serving, stop := context.WithCancelCause(ctx)
-	_, err := r.poll(serving, room.RunPoll{Starting: true, NeedsMention: o.RequireMention})
+	_, err := r.poll(serving, room.RunPoll{Starting: true})
 	if err == nil {
 		r.work.Go(func() { stop(r.listen(serving)) })
 		err = r.dispatch(serving)
@@ -113,7 +114,12 @@ func (r *runner) dispatch(ctx context.Context) error {
 		r.mu.Lock()
 		running := maps.Clone(r.running)
 		r.mu.Unlock()
-		request := room.RunPoll{Running: slices.Collect(maps.Keys(running))}
+		request := room.RunPoll{Running: slices.Collect(maps.Keys(running)), Progress: map[uuid.UUID]string{}}
+		for id, j := range running {
+			if line := j.readProgress(); line != "" {
+				request.Progress[id] = line
+			}
+		}
 		if len(running) < r.Concurrency {
 			request.TokenHash = secret.RoomKeyHash(token.Reveal())
 		}
@@ -121,9 +127,9 @@ func (r *runner) dispatch(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		for id, cancel := range running {
+		for id, j := range running {
 			if slices.Contains(polled.Ended, id) {
-				cancel(errEnded)
+				j.cancel(errEnded)
 			}
 		}
 		if polled.Run != nil {
@@ -148,8 +154,8 @@ func (r *runner) start(ctx context.Context, in *room.RunInput, token secret.Text
 	command, cancel := context.WithCancelCause(ctx)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.running[in.ID] = cancel
-	j := &job{runner: r, in: in, token: token, log: r.Log.With().Stringer("run", in.ID).Str("room", in.RoomName).Logger()}
+	j := &job{runner: r, in: in, token: token, cancel: cancel, log: r.Log.With().Stringer("run", in.ID).Str("room", in.RoomName).Logger()}
+	r.running[in.ID] = j
 	r.work.Go(func() {
 		defer cancel(nil)
 		j.log.Info().Str("sender", in.Message.Sender).Stringer("thread", in.ThreadID).Msg("run started")

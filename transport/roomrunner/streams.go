@@ -7,8 +7,6 @@ import (
 	"os/exec"
 	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 const (
@@ -22,11 +20,10 @@ const (
 type streams struct {
 	theirs, ours [3]*os.File
 	copied       chan error
-	unwritten    chan int // bytes of the input, once its writer has ended
 }
 
 func openStreams(stdin string, stdout, stderr io.Writer) (*streams, error) {
-	s := &streams{copied: make(chan error, 2), unwritten: make(chan int, 1)}
+	s := &streams{copied: make(chan error, 2)}
 	var errs [3]error
 	s.theirs[0], s.ours[0], errs[0] = os.Pipe()
 	s.ours[1], s.theirs[1], errs[1] = os.Pipe()
@@ -37,21 +34,12 @@ func openStreams(stdin string, stdout, stderr io.Writer) (*streams, error) {
 		return nil, err
 	}
 	go func() {
-		n, _ := io.WriteString(s.ours[0], stdin) // A program does not have to read its input.
+		_, _ = io.WriteString(s.ours[0], stdin) // A program does not have to read its input.
 		closeFiles(s.ours[0])
-		s.unwritten <- len(stdin) - n
 	}()
 	go func() { s.copied <- copyOutput(stdout, s.ours[1]) }()
 	go func() { s.copied <- copyOutput(stderr, s.ours[2]) }()
 	return s, nil
-}
-
-// inputWasRead reports whether the program, which has exited, took its input from the pipe. A JSON parser may leave the final newline.
-func (s *streams) inputWasRead() bool {
-	_ = s.ours[0].SetWriteDeadline(time.Now())
-	unwritten := <-s.unwritten
-	unread, err := unix.IoctlGetInt(int(s.theirs[0].Fd()), ioctlUnread)
-	return err == nil && unwritten+unread <= 1
 }
 
 // close collects the rest of the output once the program has exited.

@@ -45,6 +45,7 @@ type startRequest struct {
 type programExit struct {
 	Stopped bool   // the supervisor ended the program
 	Failure string // empty after exit status 0
+	Status  int    // its exit status, unless a signal ended it
 	Gone    bool   // the kernel has confirmed that no process of the run is left
 }
 
@@ -122,7 +123,7 @@ func (s *supervisor) reap() {
 		}
 		if pid == s.program {
 			s.program = 0
-			s.exit.Failure = describeFailure(status)
+			s.exit.Failure, s.exit.Status = describeFailure(status), max(status.ExitStatus(), 0)
 		}
 	}
 }

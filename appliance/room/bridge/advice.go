@@ -63,17 +63,6 @@ func (a *arrival) claimAdvice(tx *store.Tx, aboutID, text string) (bool, error) 
 	return markAdvised(tx, a.account.no, aboutID, text, a.account.adviceLimit())
 }
 
-// adviseBystander is quiet, because the sender most likely talks to colleagues, and otherwise has the thread in view.
-// Each interruption gets the advice anew, since the sender's replies did reach the agent until then.
-func (a *arrival) adviseBystander(tx *store.Tx, agentName string, interruptedNo int64) error {
-	text := fmt.Sprintf("%s does not get the replies of `%s` here. To ask it, mention `@%[1]s`.", agentName, oneLine(a.actor.Name))
-	due, err := a.claimAdvice(tx, fmt.Sprint(a.rootID, " ", interruptedNo), text)
-	if err != nil || !due {
-		return err
-	}
-	return a.c.enqueue(tx, a.pair, entry{action: actionAdvise, advice: text, rootID: a.rootID, part: quietAdvice})
-}
-
 func (a *arrival) adviseGuest(tx *store.Tx) error {
 	if a.account.barred() {
 		return a.explainSilence(tx, "Agents did not act on this: your Signalbox user is not an active member of this room. Ask an admin.")

@@ -114,7 +114,7 @@ func (c *connection) handleStopsEarly(ctx context.Context, channelID string, eve
 
 // mayBeStop spares most messages a transaction. A mention before the command parses only once it has the room's spelling.
 func mayBeStop(e chat.Event) bool {
-	return room.HasStopWord(e.Text) || timeline.ParseStop(e.Text) != nil || len(e.Mentions) > 0 && strings.Contains(e.Text, " !")
+	return timeline.ParseStop(e.Text) != nil || len(e.Mentions) > 0 && strings.Contains(e.Text, " !")
 }
 
 // readStop returns nil unless the message is a stop that its sender may type.
@@ -123,7 +123,7 @@ func (a *arrival) readStop(tx *store.Tx) (*timeline.Stop, error) {
 		return nil, err
 	}
 	body, err := a.body(tx)
-	stop := timeline.ParseStop(body, a.cast.Names()...)
+	stop := timeline.ParseStop(body)
 	if err != nil || stop == nil || !a.mayCommand(stop.Command) {
 		return nil, err
 	}
@@ -134,7 +134,7 @@ func (a *arrival) readStop(tx *store.Tx) (*timeline.Stop, error) {
 
 // stopFromHistory applies a stop that was typed while the bridge was disabled to the runs that were held meanwhile.
 func (a *arrival) stopFromHistory(tx *store.Tx, body string, threadNo int64) error {
-	stop := timeline.ParseStop(body, a.cast.Names()...)
+	stop := timeline.ParseStop(body)
 	if stop == nil || len(a.Files) > 0 || !a.senderMayCommand(stop.Command) {
 		return nil
 	}
@@ -147,13 +147,10 @@ func (a *arrival) stopFromHistory(tx *store.Tx, body string, threadNo int64) err
 func (a *arrival) delay(tx *store.Tx, body string) (d timeline.Delay, err error) {
 	d = timeline.Delay{WrittenAt: tx.Now().Add(-max(a.Age, 0))}
 	for _, stop := range a.stops {
-		isItself := stop.messageID == a.MessageID // a stop in plain words may arrive as a message
+		isItself := stop.messageID == a.MessageID
 		if !isItself && (!stop.InThread || stop.rootID == a.rootID) {
 			d.Stops = append(d.Stops, stop.Stop)
 		}
-	}
-	if objects, _ := room.ReadObjection(body, a.cast.Names()...); objects { // spares other messages the search
-		d.FollowsDeletion, err = hasDeletedUnseen(tx, a.pair, a.Sender.ID, d.WrittenAt.Add(-timeline.ObjectionPeriod))
 	}
 	return d, err
 }

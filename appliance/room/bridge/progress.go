@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/room"
 	"signalbox/appliance/room/timeline"
 	"signalbox/store"
 )
@@ -70,7 +71,7 @@ func (c *connection) queueProgress(tx *store.Tx) error {
 
 func (c *connection) dueProgress(tx store.Reader) (due []progress, err error) {
 	err = c.eachPair(tx, func(p Pair) error {
-		runs, err := timeline.RunsIn(tx, p.Room.No)
+		runs, err := timeline.RunningIn(tx, p.Room.No)
 		if err != nil {
 			return err
 		}
@@ -89,7 +90,7 @@ func (c *connection) dueProgress(tx store.Reader) (due []progress, err error) {
 }
 
 // progressOf returns nil unless a report is due. Only whoever has asked in the channel is waiting there.
-func progressOf(tx store.Reader, p Pair, run timeline.Run) (*progress, error) {
+func progressOf(tx store.Reader, p Pair, run room.Order) (*progress, error) {
 	age := tx.Now().Sub(run.StartedAt)
 	milestone := lastMilestone(age)
 	if milestone == 0 {

@@ -131,10 +131,6 @@ func (a *arrival) draft(tx *store.Tx) (*timeline.Draft, error) {
 	}
 	d := &timeline.Draft{Actor: a.actor, RoomID: a.pair.Room.ID, Body: body,
 		Relay: timeline.Relay{Passive: a.passive(), Delay: delay, Answered: a.stoppedEarlier(), Stored: a.stored, Ignored: a.adviseGuest}}
-	d.Relay.Bypassed = a.adviseBystander
-	if err := a.readAnswered(tx, &d.Relay); err != nil {
-		return nil, err
-	}
 	if a.Unreadable != "" {
 		d.Relay = timeline.Relay{Passive: true, Stored: a.stored}
 	}
@@ -156,28 +152,6 @@ func (a *arrival) draft(tx *store.Tx) (*timeline.Draft, error) {
 		err = a.adviseGuest(tx)
 	}
 	return d, err
-}
-
-// readAnswered notes whose message a reply answers: another person's, written in the channel or in the room, or an agent's.
-func (a *arrival) readAnswered(tx store.Reader, relay *timeline.Relay) error {
-	if a.RepliesTo == "" {
-		return nil
-	}
-	m, err := selectMessage(tx, a.pair, a.RepliesTo)
-	if err != nil || m.itemNo == 0 {
-		return err
-	}
-	relay.ToItemNo = m.itemNo
-	if m.authorID != "" {
-		relay.ToColleague = m.authorID != a.Sender.ID
-		return nil
-	}
-	it, err := timeline.ItemByID(tx, m.itemID.UUID)
-	relay.ToColleague = it.SenderKind == room.KindPerson && !it.SentBy(a.actor)
-	if it.SenderKind == room.KindAgent {
-		relay.ToAgentNo = it.SenderNo
-	}
-	return err
 }
 
 func (a *arrival) post(ctx context.Context, d timeline.Draft) error {

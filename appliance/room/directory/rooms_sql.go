@@ -123,6 +123,7 @@ func deleteRoom(tx *store.Tx, roomNo int64) error {
 	for _, stmt := range []string{
 		`UPDATE bridges SET revision = revision + 1 WHERE bridge_no = (SELECT bridge_no FROM bridge_pairs WHERE room_no = ?)`,
 		`DELETE FROM bridge_pairs WHERE room_no = ?`,
+		`DELETE FROM room_orders WHERE room_no = ?`,
 		`DELETE FROM room_members WHERE room_no = ?`,
 		`DELETE FROM room_people WHERE room_no = ?`,
 		`DELETE FROM room_roles WHERE room_no = ?`,

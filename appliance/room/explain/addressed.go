@@ -57,8 +57,6 @@ func (e *explanation) addressed() Addressed {
 	rule := e.means()
 	admitted := e.Agent.Policy.Admits(&e.Room, e.Sender, &e.Agent)
 	name := e.Agent.Name
-	phrase, _ := room.ReadPhrase(e.Item.Body, name)
-	objects, _ := room.ReadObjection(e.Item.Body, name)
 	if e.Queued.Flag {
 		switch rule {
 		case RuleChannel:
@@ -107,15 +105,6 @@ func (e *explanation) addressed() Addressed {
 		return Addressed{false, RuleNone, "It was not addressed: a mention inside code, a quote, strike-through or an address starts no run."}
 	case e.Member != nil && room.StrikesOut(e.Item.Body, e.Member, e.Role):
 		return Addressed{false, RuleNone, "It was not addressed: its text is struck out."}
-	case phrase != room.PhraseNone && e.Item.SenderKind == room.KindPerson:
-		return Addressed{false, RuleNone, "It was not addressed: thanks, praise, a bare ok, emoji and a plain stop start no run. " +
-			"If there is another reason, a notice in its thread gives it."}
-	case e.Member != nil && room.OpensAsAside(e.Item.Body, name) && e.Item.SenderKind == room.KindPerson:
-		return Addressed{false, RuleNone, "It was not addressed: a message that begins with an objection or thanks starts no script. " +
-			"If there is another reason, a notice in its thread gives it."}
-	case e.Member != nil && objects && e.Item.SenderKind == room.KindPerson:
-		return Addressed{false, RuleNone, "It was not addressed: a message that begins like a stop starts no run while its sender " +
-			"has an open order, or has just had one taken back. If there is another reason, a notice in its thread gives it."}
 	case e.Room.Bridged() && e.Item.SenderKind == room.KindPerson && e.Item.EditedAt.IsZero():
 		return Addressed{false, RuleEarlier, "It was not addressed. If a bridge delivered it too late, or a stop withdrew it, a notice " +
 			"in the room says so. Otherwise a name, a role or the agent's policy has changed since."}

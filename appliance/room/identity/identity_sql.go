@@ -233,7 +233,7 @@ const AgentColumns = `a.room_agent_no, a.id, a.name, coalesce(a.owner_no, 0), o.
 	coalesce(o.role = 'admin' AND o.disabled_at IS NULL, 0), coalesce(a.parent_no, 0), coalesce(a.agent_type, ''),
 	a.description, coalesce(a.display_name, ''), coalesce(a.icon_url, ''), a.connector_type, a.profile, a.tools, a.models,
 	a.metadata, a.policy, a.key_set_at, a.created_at, a.updated_at, coalesce(o.agents_suspended OR o.guest, 0),
-	coalesce(o.guest, 0), ` + room.AgentWatchedSQL
+	coalesce(o.guest, 0), a.order_mode, ` + room.AgentWatchedSQL
 
 const FromAgents = ` FROM room_agents a LEFT JOIN people o ON o.person_no = a.owner_no`
 
@@ -250,7 +250,7 @@ func (r *AgentRow) Dest() []any {
 	a := &r.a
 	return []any{&a.No, &a.ID, &a.Name, &a.OwnerNo, &r.owner, &a.OwnerName, &a.OwnerAdmin, &a.ParentNo, &a.Type,
 		&a.Description, &a.DisplayName, &a.IconURL, &a.ConnectorType, &r.profile, &r.tools, &r.models, &r.metadata, &r.policy,
-		&a.KeySetAt, &a.CreatedAt, &a.UpdatedAt, &a.Suspended, &a.OwnerGuest, &a.Watched}
+		&a.KeySetAt, &a.CreatedAt, &a.UpdatedAt, &a.Suspended, &a.OwnerGuest, &a.Mode, &a.Watched}
 }
 
 // Agent is what was scanned.

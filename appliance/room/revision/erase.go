@@ -25,7 +25,7 @@ const (
 )
 
 // contentTables hold texts, file names and the arguments of commands. None of these is in an index.
-var contentTables = []string{"room_items", "room_media", "room_events", "room_proposals"}
+var contentTables = []string{"room_items", "room_media", "room_events", "room_proposals", "room_orders"}
 
 // batch is the erasures whose content is out of the tables' pages, but may be in the log. After a restart they are wiped again.
 type batch struct {
@@ -154,7 +154,7 @@ func (e *Editor) finish(ctx context.Context, b *batch) error {
 				if err := deleteErasure(tx, d.no); err != nil {
 					return err
 				}
-				if err := e.log.Erased(tx, d.itemNo); err != nil {
+				if err := e.log.Refresh(tx, d.itemNo); err != nil {
 					return err
 				}
 			}

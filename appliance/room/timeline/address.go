@@ -2,77 +2,61 @@ package timeline
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/google/uuid"
 
 	"signalbox/appliance/room"
-	"signalbox/appliance/room/feed"
 	"signalbox/store"
 )
 
-// meantBy lists the agents that a text means, before their policies are asked. Those whose order is struck out are listed as
-// quoted instead. So are those that have a runner and are mentioned only inside code or a quote; for other clients the protocol counts
-// such a mention (rooms D.8).
-func meantBy(tx store.Reader, cast *room.Cast, body string, held map[int64]string) (meant, quoted []int64, err error) {
-	anywhere := room.ReadMentions(body)
-	if anywhere.Nobody() && cast.Room.Channel != room.ChannelDirect {
-		return nil, nil, nil
+// clientsMeantBy lists the Switch clients that a text means by the protocol (rooms D.8), before their policies are asked. One whose
+// mention is struck out is not meant.
+func clientsMeantBy(cast *room.Cast, body string, held map[int64]string) (meant []int64) {
+	mentions := room.ReadMentions(body)
+	if mentions.Nobody() && cast.Room.Channel != room.ChannelDirect {
+		return nil
 	}
-	inProse := room.ReadMentions(room.OwnWords(body))
 	for i := range cast.Members {
 		m := &cast.Members[i]
 		no := m.Agent.No
-		if !room.Addressed(cast.Room.Channel, anywhere, m, held[no]) {
-			continue
-		}
-		isQuoted := room.StrikesOut(body, m, held[no])
-		if !isQuoted && !room.Addressed(cast.Room.Channel, inProse, m, held[no]) {
-			if isQuoted, err = hasRunner(tx, no); err != nil {
-				return nil, nil, err
-			}
-		}
-		if isQuoted {
-			quoted = append(quoted, no)
-		} else {
+		if m.Agent.Mode == room.ModeClient && room.Addressed(cast.Room.Channel, mentions, m, held[no]) && !room.StrikesOut(body, m, held[no]) {
 			meant = append(meant, no)
 		}
 	}
-	return meant, quoted, nil
+	return meant
 }
 
-// readAddressees finds what address needs from the database.
-func (s *scene) readAddressees(tx store.Reader, d Draft, held map[int64]string) error {
-	meant, quoted, err := meantBy(tx, s.cast, d.Body, held)
-	s.quoted = quoted
-	switch {
-	case err != nil || len(meant) > 0:
-	case d.Relay.ToColleague:
-		err = s.readObjectionToOrder(tx, d)
-	default:
-		err = s.readFollowUp(tx, d)
-	}
-	if err != nil {
-		return err
-	}
-	return s.readRemarks(tx, d, meant, held)
-}
-
-// address is room.Address with the rules of runners.
-func (s *scene) address(it room.Item, held map[int64]string) room.Addressing {
-	if s.follower == 0 {
-		a := room.Address(s.cast, it, s.actor, held)
-		for _, no := range s.quoted {
-			delete(a.Addressed, no)
+// meantBy lists the agents of any mode that a text mentions, or means as a direct chat does.
+func meantBy(cast *room.Cast, body string, held map[int64]string) []int64 {
+	meant, r := clientsMeantBy(cast, body, held), newRequest(room.Item{Body: body}, chain{}, held)
+	for i := range cast.Members {
+		m := &cast.Members[i]
+		if m.Agent.Mode != room.ModeClient && (r.calls(cast, m) || cast.Room.Channel == room.ChannelDirect) {
+			meant = append(meant, m.Agent.No)
 		}
-		a.Refused = slices.DeleteFunc(a.Refused, func(no int64) bool { return slices.Contains(s.quoted, no) })
-		return a
 	}
-	a := &memberOf(s.cast, s.follower).Agent
-	if !a.Policy.Admits(&s.cast.Room, s.actor, a) {
-		return room.Addressing{Refused: []int64{s.follower}}
+	return meant
+}
+
+// address decides whom a request is for: the agents whose verdict is an order, and the clients that it means.
+func (s *scene) address(r *request, verdicts map[int64]verdict) room.Addressing {
+	a := room.Address(s.cast, r.Item, s.actor, r.roles)
+	clients := clientsMeantBy(s.cast, r.Body, r.roles)
+	maps.DeleteFunc(a.Addressed, func(no int64, _ bool) bool { return !slices.Contains(clients, no) })
+	a.Refused = slices.DeleteFunc(a.Refused, func(no int64) bool { return !slices.Contains(clients, no) })
+	if a.Addressed == nil {
+		a.Addressed = map[int64]bool{}
 	}
-	return room.Addressing{Addressed: map[int64]bool{s.follower: true}}
+	for no, v := range verdicts {
+		if v.isOrder {
+			a.Addressed[no] = true
+		} else if v.refused {
+			a.Refused = append(a.Refused, no)
+		}
+	}
+	return a
 }
 
 // senderOf is the sender of an item, as far as policies look at it.
@@ -99,86 +83,63 @@ func (t *Timeline) addressEdit(tx *store.Tx, it room.Item, oldBody string, d Del
 		return false, err
 	}
 	held := t.presence.RoleHolders(it.RoomNo)
-	before, _, err := meantBy(tx, cast, oldBody, held)
+	if err := insertPastRecipients(tx, it, clientsMeantBy(cast, oldBody, held)); err != nil || !isMember || it.SenderKind != room.KindPerson {
+		return false, err
+	}
+	s := &scene{cast: cast, root: rootOf(it), writtenAt: d.WrittenAt}
+	if s.actor, err = currentSender(tx, cast, it); err != nil {
+		return false, err
+	}
+	r := newRequest(it, chain{sender: s.actor}, held)
+	verdicts, err := s.judgeEdit(tx, it, oldBody, &r)
 	if err != nil {
 		return false, err
 	}
-	if err := insertPastRecipients(tx, it, before); err != nil || !isMember || it.SenderKind != room.KindPerson {
-		return false, err
-	}
-	meant, _, err := meantBy(tx, cast, it.Body, held)
-	if err != nil {
-		return false, err
-	}
-	added := map[int64]bool{}
-	for _, no := range meant {
+	a := s.address(&r, verdicts)
+	for _, no := range clientsMeantBy(cast, it.Body, held) {
 		isNew, err := insertRecipient(tx, it.No, no)
 		if err != nil {
 			return false, err
 		}
-		if isNew {
-			added[no] = true
+		if !isNew {
+			delete(a.Addressed, no)
+			a.Refused = slices.DeleteFunc(a.Refused, func(refused int64) bool { return refused == no })
 		}
 	}
-	if len(added) == 0 {
-		return false, nil
-	}
-	s := &scene{cast: cast, actor: senderOf(cast, it), root: rootOf(it), writtenAt: d.WrittenAt}
-	objected, err := t.takeBackByEdit(tx, s, it.Body, d, added, held)
-	if err != nil {
-		return false, err
-	}
-	withheld, err := t.withhold(tx, s, d, added, held)
+	withheld, err := t.withhold(tx, s, d, a.Addressed, held)
 	if err != nil {
 		return false, err
 	}
 	if s.spot, err = spotOf(tx, it.RoomNo); err != nil {
 		return false, err
 	}
-	if _, err := t.answer(tx, s, it, append(objected, withheld...)); err != nil {
-		return false, err
-	}
-	if err := t.postInThreads(tx, it.RoomNo, s.otherThreads); err != nil {
-		return false, err
-	}
-	return t.deliverEdit(tx, s, it, slices.DeleteFunc(meant, func(no int64) bool { return !added[no] }))
+	replies := slices.Concat(s.editNotice(it, &r, verdicts, a.Addressed), withheld, s.verdictNotices(verdicts), refusals(cast, a.Refused, s.actor))
+	_, err = t.answer(tx, s, s.root, replies)
+	return len(a.Addressed) > 0, err
 }
 
-// deliverEdit queues the message itself for runners. Other clients have had its event, so a notice addresses them. It does not
-// quote the text, which must stay erasable.
-func (t *Timeline) deliverEdit(tx *store.Tx, s *scene, it room.Item, to []int64) (bool, error) {
-	cast, sender := s.cast, s.actor
-	audience := feed.Audience{Flagged: map[int64]bool{}}
-	var admitted, refused []int64
-	names := ""
-	for _, no := range to {
-		a := &memberOf(cast, no).Agent
-		if !a.Policy.Admits(&cast.Room, sender, a) {
-			refused = append(refused, a.No)
+// editNotice addresses the agents that an edit has added, which have had the message's own event already. It does not quote the
+// text, which must stay erasable.
+func (s *scene) editNotice(it room.Item, r *request, verdicts map[int64]verdict, added map[int64]bool) []reply {
+	notice, names := reply{}, ""
+	for i := range s.cast.Members {
+		a := &s.cast.Members[i].Agent
+		if !added[a.No] {
 			continue
 		}
-		runner, err := hasRunner(tx, a.No)
-		if err != nil {
-			return false, err
-		}
-		if !runner {
-			audience.Flagged[a.No] = true
-		}
-		admitted = append(admitted, a.No)
 		names += " @" + a.Name
+		if a.Mode == room.ModeClient {
+			notice.addresses = append(notice.addresses, a.No)
+		} else {
+			notice.delivers = append(notice.delivers, s.newOrder(a.No, r, verdicts[a.No]))
+		}
 	}
-	if _, err := t.answer(tx, s, it, refusals(cast, refused, sender)); err != nil || len(admitted) == 0 {
-		return false, err
+	if names == "" {
+		return nil
 	}
-	if err := insertRuns(tx, it, admitted); err != nil {
-		return false, err
+	notice.body = fmt.Sprintf("%s added%s to their message.", it.SenderName, names)
+	if len(notice.addresses) > 0 {
+		notice.body += fmt.Sprintf(" Read message %s in this thread and answer it.", it.ID)
 	}
-	body := fmt.Sprintf("%s added%s to their message.", it.SenderName, names)
-	if len(audience.Flagged) > 0 {
-		body += fmt.Sprintf(" Read message %s in this thread and answer it.", it.ID)
-	}
-	root := rootOf(it)
-	_, err := t.Append(tx, cast, NewItem{Kind: room.ItemMessage, Sender: room.Platform(), Body: body,
-		ThreadNo: root.no, ThreadID: root.id, Automatic: true}, audience)
-	return true, err
+	return []reply{notice}
 }

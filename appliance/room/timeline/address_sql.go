@@ -5,12 +5,7 @@ import (
 	"signalbox/store"
 )
 
-// selectNamesExcept lists the names of all users and of all other agents.
-func selectNamesExcept(tx store.Reader, agentNo int64) ([]string, error) {
-	return store.Column[string](tx, `SELECT name FROM people UNION ALL SELECT name FROM room_agents WHERE room_agent_no <> ?`, agentNo)
-}
-
-// insertPastRecipients records the given agents, and those whose runs or retained events show that the message addressed them.
+// insertPastRecipients records the given agents, and those whose retained events show that the message addressed them.
 func insertPastRecipients(tx *store.Tx, it room.Item, agents []int64) error {
 	for _, no := range agents {
 		if _, err := insertRecipient(tx, it.No, no); err != nil {
@@ -18,8 +13,7 @@ func insertPastRecipients(tx *store.Tx, it room.Item, agents []int64) error {
 		}
 	}
 	_, err := tx.Exec(`INSERT OR IGNORE INTO room_edit_recipients (item_no, room_agent_no)
-		SELECT ?1, room_agent_no FROM room_runs WHERE item_no = ?1
-		UNION ALL SELECT ?1, m.room_agent_no FROM room_members m WHERE m.room_no = ?2 AND EXISTS
+		SELECT ?1, m.room_agent_no FROM room_members m WHERE m.room_no = ?2 AND EXISTS
 			(SELECT 1 FROM room_events_unrolled e WHERE e.room_agent_no = m.room_agent_no AND e.flag = 1 AND e.item_no = ?1)`,
 		it.No, it.RoomNo)
 	return err

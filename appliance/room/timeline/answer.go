@@ -18,15 +18,17 @@ type reply struct {
 	as    *room.Member // nil: the platform
 	body  string
 	short string // what is told of it when there are too many: follows a count
-	stops []Run  // the runs that it tells how to stop
+
+	addresses []int64 // clients
+	delivers  []order // new ones, of which it is the item
 }
 
-// refusals are the answers of agents whose policy refuses the sender (rooms D.8).
+// refusals are the answers of clients whose policy refuses the sender (rooms D.8).
 func refusals(cast *room.Cast, refused []int64, sender room.Actor) []reply {
 	out := make([]reply, 0, len(refused))
 	for _, no := range refused {
 		m := memberOf(cast, no)
-		if m != nil && !m.Agent.Ignores(sender) {
+		if m != nil && m.Agent.Mode == room.ModeClient && !m.Agent.Ignores(sender) {
 			out = append(out, refusal(m, sender))
 		}
 	}
@@ -39,23 +41,29 @@ func refusal(m *room.Member, sender room.Actor) reply {
 		sender.Name, m.Agent.Name, m.Agent.Name, m.Agent.Name), short: "may not be directed by " + sender.Name}
 }
 
-// answer appends automatic answers to an item, in its thread.
-func (t *Timeline) answer(tx *store.Tx, s *scene, to room.Item, replies []reply) ([]room.Item, error) {
-	root := rootOf(to)
+// answer appends automatic answers in a thread.
+func (t *Timeline) answer(tx *store.Tx, s *scene, root thread, replies []reply) ([]room.Item, error) {
 	var out []room.Item
 	for _, r := range atMost(replies, maxAnswers) {
 		sender := room.Platform()
 		if r.as != nil {
 			sender = r.as.Agent.Actor()
 		}
+		audience := feed.Audience{Flagged: set(r.addresses)}
+		for i := range r.delivers {
+			audience.Flagged[r.delivers[i].AgentNo] = true
+		}
 		it, err := t.append(tx, s.cast, &s.spot, NewItem{Kind: room.ItemMessage, Sender: sender, Body: r.body,
 			ThreadNo: root.no, ThreadID: root.id, Automatic: true},
-			func(room.Item) feed.Audience { return feed.Audience{} })
+			func(room.Item) feed.Audience { return audience })
 		if err != nil {
 			return nil, err
 		}
-		if err := insertStopHints(tx, root.no, r.stops); err != nil {
-			return nil, err
+		for _, o := range r.delivers {
+			if o, err = t.create(tx, o, it); err != nil {
+				return nil, err
+			}
+			s.orders = append(s.orders, o)
 		}
 		out = append(out, it)
 	}

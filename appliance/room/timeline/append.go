@@ -67,11 +67,7 @@ func (t *Timeline) append(tx *store.Tx, cast *room.Cast, spot *Spot, n NewItem, 
 			return room.Item{}, err
 		}
 	}
-	receivers := audience(it)
-	if err := t.feed.Queue(tx, cast, it, receivers); err != nil {
-		return room.Item{}, err
-	}
-	if err := queueRuns(tx, cast, it, receivers); err != nil {
+	if err := t.feed.Queue(tx, cast, it, audience(it)); err != nil {
 		return room.Item{}, err
 	}
 	if t.appending != nil {

@@ -13,8 +13,8 @@ import (
 
 // Cast returns who decides about receivers in a room, as the transaction sees it. The cast is shared and must not be
 // changed. It holds what the room's CastRevision covers and what never changes: of the room its ids, name, channel
-// type, bridge, group and whether it is archived; of a member its agent's ids, name, owner, profile and policy. Everything else
-// in it is zero.
+// type, bridge, group and whether it is archived; of a member its agent's ids, name, owner, profile, policy, mode and verbs.
+// Everything else in it is zero.
 //
 // A cast is kept for as long as the revision in the database is the one it was read under. Revisions are random, so that
 // of a transaction that was rolled back is never seen again.

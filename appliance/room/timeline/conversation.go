@@ -21,12 +21,12 @@ type reset struct {
 	id       uuid.UUID
 }
 
-// conversationNo is the run's thread, or 0 for the whole room.
-func (r Run) conversationNo() int64 {
-	if r.direct {
+// conversationNo is the order's thread, or 0 for the whole room.
+func (o *order) conversationNo() int64 {
+	if o.direct {
 		return 0
 	}
-	return r.threadNo
+	return o.ThreadNo
 }
 
 // conversationNo is the thread to which a typed command applies, or 0 for the whole room.
@@ -42,9 +42,13 @@ func (s *scene) coversAllThreads() bool {
 	return s.root.no == 0 && s.cast.Room.Channel != room.ChannelDirect
 }
 
-// mergeWaiting joins a run with those of the same sender that wait right behind it, and returns the one that answers them all.
-func mergeWaiting(tx *store.Tx, first Run, g *gate) (Run, error) {
-	waiting, err := selectQueuedBehind(tx, first, maxMerged-1)
+// mergeWaiting joins a conversation's order with those of the same sender that wait right behind it, and returns the one whose run
+// answers them all.
+func mergeWaiting(tx *store.Tx, first order, g *gate) (order, error) {
+	if first.Mode == room.ModeScript || first.isLater() {
+		return first, nil
+	}
+	waiting, err := selectQueuedBehind(tx, &first, maxMerged-1)
 	if err != nil || len(waiting) == 0 {
 		return first, err
 	}
@@ -52,57 +56,60 @@ func mergeWaiting(tx *store.Tx, first Run, g *gate) (Run, error) {
 	if err != nil {
 		return first, err
 	}
-	last, size := first, len(opening.Body)
+	run, size := []order{first}, len(opening.Body)
 	for _, next := range waiting {
-		if !g.admits(next, tx.Now()) {
-			break
-		}
 		it, err := selectItem(tx, next.MessageID)
 		if err != nil {
 			return first, err
 		}
 		size += len(it.Body) + len(it.Attachments)
-		samePlace := next.threadNo == first.threadNo || it.ThreadNo == 0 && opening.ThreadNo == 0
-		if it.SenderID != opening.SenderID || it.OnBehalfOf != opening.OnBehalfOf || !samePlace || next.restored || size > maxMergedBytes {
+		sameSender := it.SenderID == opening.SenderID && it.OnBehalfOf == opening.OnBehalfOf && next.parentNo == first.parentNo
+		samePlace := next.ThreadNo == first.ThreadNo || it.ThreadNo == 0 && opening.ThreadNo == 0
+		mayStart := g.admits(&next, tx.Now()) && !next.restored && next.Hold == room.HoldNone
+		if !sameSender || !samePlace || !mayStart || next.isLater() || size > maxMergedBytes {
 			break
 		}
-		last = next
+		run = append(run, next)
 	}
-	return last, mergeRuns(tx, first, last)
+	last := run[len(run)-1]
+	for i := 0; i < len(run)-1 && err == nil; i++ {
+		err = storeMerged(tx, &run[i], last.No)
+	}
+	return last, err
 }
 
-// impliedRunners lists the agents that a command without a target means.
-func (s *scene) impliedRunners(tx store.Reader, command string) ([]int64, error) {
+// impliedAgents lists the agents with orders that a command without a target means.
+func (s *scene) impliedAgents(tx store.Reader, command string) (agents []int64, err error) {
+	var orders []order
 	switch {
-	case command == room.CommandCompact:
-		return nil, nil
+	case command == room.CommandCompact || s.coversAllThreads():
 	case s.cast.Room.Channel == room.ChannelDirect:
-		return selectRoomRunners(tx, s.cast.Room.No)
+		for i := range s.cast.Members {
+			if a := &s.cast.Members[i].Agent; a.Mode != room.ModeClient {
+				agents = append(agents, a.No)
+			}
+		}
 	case command == room.CommandReset:
-		return selectThreadRunners(tx, s.root.no)
-	case s.coversAllThreads():
-		return nil, nil
+		orders, err = selectLatestInThread(tx, s.root.no)
+	default:
+		orders, err = selectOpenOrders(tx, s.cast.Room.No, 0, s.root.no)
 	}
-	runs, err := selectCoveredRuns(tx, s.cast.Room.No, s.root.no)
-	var agents []int64
-	for _, r := range runs {
-		agents = append(agents, r.agentNo)
+	for i := range orders {
+		agents = append(agents, orders[i].AgentNo)
 	}
 	return agents, err
 }
 
-// resetRunner carries out !reset for an agent with a runner that the user may stop, and reports whether it is one. Open runs
-// are stopped, since their replies would carry the old conversation into the new one.
-func (o *outcome) resetRunner(tx *store.Tx, s *scene, m *room.Member) (bool, error) {
-	runner, _, err := o.interruptRunner(tx, s, m.Agent.No)
-	if err != nil || !runner {
-		return false, err
+// resetConversation carries out !reset. Open orders are cancelled, since their replies would carry the old conversation into the new one.
+func (t *Timeline) resetConversation(tx *store.Tx, s *scene, o *outcome, a *room.Agent) error {
+	if _, err := t.stopAgent(tx, s, o.stop, a.No); err != nil {
+		return err
 	}
 	where := "thread"
 	if s.conversationNo() == 0 {
 		where = "room"
 	}
-	o.replies = append(o.replies, reply{body: m.Agent.Name + " starts a new conversation in this " + where + ", without the earlier messages.",
+	o.replies = append(o.replies, reply{body: a.Name + " starts a new conversation in this " + where + ", without the earlier messages.",
 		short: "start a new conversation"})
-	return true, storeReset(tx, s.spot, m.Agent.No, s.conversationNo())
+	return storeReset(tx, s.spot, a.No, s.conversationNo())
 }

@@ -51,13 +51,14 @@ func TestDirectChatIsOneConversation(t *testing.T) {
 	r.given(second.Thread, "port 81|done")
 	r.say(r.in, r.ann, "!reset")
 	r.notices(1, "was asked to stop by Ann")
+	r.confirmStop(second)
 	third := r.ask(r.ann, "hello")
 	r.given(third.Thread, "")
 	if first.ConversationID != second.ConversationID || third.ConversationID == first.ConversationID || len(second.MessageIDs) != 3 {
 		t.Fatalf("%+v\n%+v\n%+v", first, second, third)
 	}
 	r.say(r.in, r.ann, "more")
-	if err := r.log.StopRun(ctx, r.ann, r.in.No, third.ID); err != nil {
+	if err := r.log.CancelOrder(ctx, r.ann, r.in.No, third.ID); err != nil {
 		t.Fatal(err)
 	}
 	r.next("")
@@ -106,7 +107,7 @@ func TestWaitingLinesOfOneSenderShareARun(t *testing.T) {
 	run := r.next("@bot a\nb\nc\nd")
 	r.given(run.Thread, "")
 	r.rewrite(&root, "@bot A")
-	r.notices(1, "bot is already working on the text before the edit")
+	r.notices(1, "bot is working on the text before the edit")
 	marked := r.post(r.replyOf(run)).Item.Body
 	plain := r.post(r.replyOf(r.next("e"))).Item.Body
 	if !strings.Contains(marked, "question was edited") || plain != "done" {
@@ -145,20 +146,15 @@ func TestEditAddressesAnAgentOnce(t *testing.T) {
 
 func TestWhatStartsNoRun(t *testing.T) {
 	r := newRunRig(t)
-	r.person("Carol")
 	for _, body := range []string{"before any runner: `@bot`", "type `@bot hi`", "``a ` @bot``", "```\n@bot\n```", "~~~py\n@bot\n~~~",
 		"see:\n\n    x\n    @bot", "````\n```\n@bot\n```\n````"} {
 		r.say(r.in, r.ann, body)
 		r.next("")
 	}
-	run := r.ask(r.ann, "`a` @bot `b`")
-	r.post(r.replyOf(run))
-	for _, body := range []string{"@dave look", "what do you think, @carol?", "Ben, look", "peer: look"} {
-		r.follow(run, r.ann, body)
+	for _, body := range []string{"ssh root@bot", "see https://example.org/@bot", "npm i @bot/cli", "> @bot deploy"} {
+		r.say(r.in, r.ann, body)
 		r.next("")
 	}
-	for _, body := range []string{"Well, go on", "@bto go on", "what is `@Ben`?", "Ben said so"} {
-		r.follow(run, r.ann, body)
-		r.post(r.replyOf(r.next(body)))
-	}
+	r.ask(r.ann, "`a` @bot `b`")
+	r.ask(r.ann, "Have a look, @bot.")
 }

@@ -13,7 +13,8 @@ import (
 // peerAnswers has the runner of peer take its next run and answer it.
 func (r *runRig) peerAnswers(body string) timeline.Posted {
 	r.t.Helper()
-	out, err := r.log.PollRuns(ctx, r.peer, room.RunPoll{TokenHash: secret.RoomKeyHash(uuid.NewString()), MaxTurns: 2, MaxAgeSeconds: 3600})
+	out, err := r.log.PollRuns(ctx, r.peer, room.RunPoll{TokenHash: secret.RoomKeyHash(uuid.NewString()), MaxTurns: 2, MaxAgeSeconds: 3600,
+		Conversation: true})
 	if err != nil || out.Run == nil {
 		r.t.Fatalf("peer has no run: %v", err)
 	}
@@ -49,11 +50,11 @@ func TestOnlyAUserWhoTakesPartResetsTheTurns(t *testing.T) {
 		r.next("")
 	}
 	useUpTurns()
-	r.follow(thread, r.ann, "@Ben look")
+	r.follow(thread, r.ann, "@peer look")
 	useUpTurns()
 	r.answeredThread()
 	useUpTurns()
-	r.notices(3, "bot paused after 2 turns")
+	r.notices(3, "bot has reached its limit of turns")
 }
 
 func TestHandOffsForOtherOrdersUseUpNoTurns(t *testing.T) {

@@ -3,6 +3,7 @@ package timeline
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"signalbox/appliance/room"
 	"signalbox/store"
@@ -15,9 +16,9 @@ func (t *Timeline) Missed(ctx context.Context, p Posted, outside []string) (warn
 		return nil, nil
 	}
 	err = t.store.View(ctx, func(tx store.Reader) error {
-		meant, _, err := meantBy(tx, p.cast, p.Item.Body, p.held)
-		if err != nil || len(meant) == 0 && len(p.Statuses) > 0 { // a follow-up arrives despite a typo
-			return err
+		meant := meantBy(p.cast, p.Item.Body, p.held)
+		if len(meant) == 0 && len(p.Statuses) > 0 { // a follow-up arrives despite a typo
+			return nil
 		}
 		users, err := selectPeople(tx, p.Item.RoomNo)
 		if err != nil {
@@ -38,44 +39,32 @@ func (t *Timeline) Missed(ctx context.Context, p Posted, outside []string) (warn
 
 // missedReply warns of a reply without a mention that seems to be for an agent.
 func missedReply(tx store.Reader, p Posted) ([]string, error) {
-	if p.Item.ThreadNo == 0 {
+	if p.Item.ThreadNo == 0 || strings.Contains(p.Item.Body, "@") {
 		return nil, nil
 	}
 	m, err := likelyAddressee(tx, p)
 	if err != nil || m == nil {
 		return nil, err
 	}
-	s := scene{cast: p.cast, actor: room.Actor{Guest: true}} // the warning must not reveal who exists outside the room
-	intent, err := s.intentOf(tx, p.Item.Body, m)
-	if err != nil || intent == forOther {
-		return nil, err
-	}
 	return []string{"This reply addresses no agent. If it is for " + m.Agent.Name + ", send it again with `@" + m.Agent.Name + "`."}, nil
 }
 
-// likelyAddressee finds the agent without a runner that wrote right before a reply, or else the one that the thread's fetched
+// likelyAddressee finds the client that wrote right before a reply, or else the one that the thread's fetched
 // history asked last. History has neither runs nor the agent's answers, although the channel may show them. It returns nil for none.
 func likelyAddressee(tx store.Reader, p Posted) (*room.Member, error) {
 	no, err := selectPrecedingAgent(tx, p.Item)
 	if err != nil {
 		return nil, err
 	}
-	if m := memberOf(p.cast, no); m != nil {
-		runner, err := hasRunner(tx, no)
-		if err != nil || !runner {
-			return m, err
-		}
+	if m := memberOf(p.cast, no); m != nil && m.Agent.Mode == room.ModeClient {
+		return m, nil
 	}
 	texts, err := selectFetchedHistory(tx, p.Item.ThreadNo)
 	if err != nil {
 		return nil, err
 	}
 	for _, text := range texts {
-		meant, _, err := meantBy(tx, p.cast, text, p.held)
-		if err != nil {
-			return nil, err
-		}
-		if len(meant) > 0 {
+		if meant := meantBy(p.cast, text, p.held); len(meant) > 0 {
 			return memberOf(p.cast, meant[0]), nil
 		}
 	}
@@ -88,30 +77,23 @@ func (t *Timeline) Answered(tx store.Reader, cast *room.Cast, it room.Item) (boo
 	if err != nil || answered {
 		return answered, err
 	}
-	meant, _, err := meantBy(tx, cast, it.Body, t.presence.RoleHolders(it.RoomNo))
-	if err != nil || len(meant) == 0 {
-		return false, err
-	}
-	replied, err := selectRepliersWithoutRunner(tx, it)
+	meant := clientsMeantBy(cast, it.Body, t.presence.RoleHolders(it.RoomNo))
+	replied, err := selectRepliers(tx, it)
 	return slices.ContainsFunc(replied, func(no int64) bool { return slices.Contains(meant, no) }), err
 }
 
 // Dropped reports whether a message mentions an agent for which it no longer waits, as after a stop. An edit does not queue it again.
 func (t *Timeline) Dropped(tx store.Reader, cast *room.Cast, it room.Item) (bool, error) {
-	meant, _, err := meantBy(tx, cast, it.Body, t.presence.RoleHolders(it.RoomNo))
-	if err != nil || len(meant) == 0 {
-		return false, err
-	}
-	runs, err := selectOpenRuns(tx, it.No)
+	orders, err := selectOrdersOf(tx, it.No)
 	if err != nil {
 		return false, err
 	}
-	for _, no := range meant {
+	for _, no := range meantBy(cast, it.Body, t.presence.RoleHolders(it.RoomNo)) {
 		mentions, err := t.clientMentions(tx, it, no)
 		if err != nil {
 			return false, err
 		}
-		if len(mentions) == 0 && !slices.ContainsFunc(runs, func(r Run) bool { return r.agentNo == no }) {
+		if len(mentions) == 0 && !slices.ContainsFunc(orders, func(o order) bool { return o.AgentNo == no && o.Open() }) {
 			return true, nil
 		}
 	}

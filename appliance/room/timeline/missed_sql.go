@@ -21,12 +21,12 @@ func selectFetchedHistory(tx store.Reader, threadNo int64) ([]string, error) {
 }
 
 func hasAnsweredRun(tx store.Reader, itemNo int64) (has bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_runs u WHERE `+sqlRunsOfItem+` AND u.state = 'answered')`, itemNo).Scan(&has)
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_orders WHERE message_no = ? AND state = 'done')`, itemNo).Scan(&has)
 	return has, err
 }
 
-func selectRepliersWithoutRunner(tx store.Reader, to room.Item) ([]int64, error) {
+func selectRepliers(tx store.Reader, to room.Item) ([]int64, error) {
 	return store.Column[int64](tx, `SELECT DISTINCT sender_no FROM room_items WHERE thread_root_no = ? AND item_no > ?
-		AND sender_kind = 'agent' AND NOT automatic AND NOT EXISTS (SELECT 1 FROM room_runners WHERE room_agent_no = sender_no)`,
+		AND sender_kind = 'agent' AND NOT automatic`,
 		rootOf(to).no, to.No)
 }

@@ -16,3 +16,14 @@ func (t *Timeline) Notice(tx *store.Tx, roomNo int64, text string) error {
 	_, err = t.Append(tx, cast, NewItem{Kind: room.ItemMessage, Sender: room.Platform(), Body: text, Automatic: true}, feed.Audience{})
 	return err
 }
+
+// postInThread posts an automatic notice. An archived room takes none.
+func (t *Timeline) postInThread(tx *store.Tx, roomNo int64, root thread, text string) error {
+	cast, err := t.Cast(tx, roomNo)
+	if err != nil || cast.Room.ArchivedAt != nil {
+		return err
+	}
+	notice := NewItem{Kind: room.ItemMessage, Sender: room.Platform(), Body: text, ThreadNo: root.no, ThreadID: root.id, Automatic: true}
+	_, err = t.Append(tx, cast, notice, feed.Audience{})
+	return err
+}

@@ -176,6 +176,9 @@ func ProminenceOf(tx store.Reader, it room.Item) (p Prominence, err error) {
 func (t *Timeline) postNotification(tx *store.Tx, s *scene, n Notification, root thread, requestID string) error {
 	var audience feed.Audience
 	agent, replies := s.mentioned(n.Mention)
+	if agent != nil && len(agent.Verbs) > 0 {
+		agent, replies = nil, []reply{{body: usageUnlessVerb(agent, room.Directive{})}}
+	}
 	if agent != nil {
 		n.Headline, audience.Flagged = "@"+agent.Name+" "+n.Headline, map[int64]bool{agent.No: true}
 	}
@@ -190,7 +193,12 @@ func (t *Timeline) postNotification(tx *store.Tx, s *scene, n Notification, root
 			return err
 		}
 	}
-	_, err = t.answer(tx, s, it, replies)
+	if agent != nil && agent.Mode != room.ModeClient {
+		if _, err := t.create(tx, s.newOrder(agent.No, &request{chain: chain{sender: room.Platform()}}, verdict{}), it); err != nil {
+			return err
+		}
+	}
+	_, err = t.answer(tx, s, rootOf(it), replies)
 	return err
 }
 

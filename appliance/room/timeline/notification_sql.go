@@ -49,8 +49,8 @@ func hasNotificationSince(tx store.Reader, threadNo int64, since time.Time) (has
 // selectAnswered finds the message of the run in which an agent has posted a reply.
 func selectAnswered(tx store.Reader, reply room.Item) (room.Item, error) {
 	var id uuid.UUID
-	err := tx.QueryRow(`SELECT i.id FROM room_runs u CROSS JOIN room_items i ON i.item_no = u.item_no
-		WHERE u.thread_no = ? AND u.room_agent_no = ? AND u.item_no < ? AND u.started_at <= ? ORDER BY u.item_no DESC LIMIT 1`,
+	err := tx.QueryRow(`SELECT i.id FROM room_orders u CROSS JOIN room_items i ON i.item_no = u.message_no
+		WHERE u.thread_no = ? AND u.room_agent_no = ? AND u.item_no < ? AND u.started_at <= ? ORDER BY u.order_no DESC LIMIT 1`,
 		reply.ThreadNo, reply.SenderNo, reply.No, reply.At).Scan(&id)
 	if err != nil {
 		return room.Item{}, err

@@ -12,7 +12,7 @@ import (
 // Offline lists the agents of a room that are neither connected nor working in it, by name.
 func (t *Timeline) Offline(ctx context.Context, roomNo int64) (agents []*room.Agent, err error) {
 	var cast *room.Cast
-	var runs []Run
+	var runs []order
 	err = t.store.View(ctx, func(tx store.Reader) (err error) {
 		if cast, err = t.Cast(tx, roomNo); err != nil {
 			return err
@@ -28,7 +28,7 @@ func (t *Timeline) Offline(ctx context.Context, roomNo int64) (agents []*room.Ag
 		// A runner works without a session, whatever model its agent declares.
 		connected := t.presence.Status(a.No, a.Profile.ConnectionModel, roomNo) == room.StatusLive ||
 			t.presence.Status(a.No, room.AlwaysOn, roomNo) == room.StatusLive
-		working := slices.ContainsFunc(runs, func(r Run) bool { return r.agentNo == a.No })
+		working := slices.ContainsFunc(runs, func(o order) bool { return o.AgentNo == a.No })
 		if !connected && !working {
 			agents = append(agents, a)
 		}
@@ -42,13 +42,13 @@ type WaitingOrder struct{ ItemNo, AgentNo int64 }
 
 // WaitingOrders lists those of a room. Each agent's orders in a thread come oldest first.
 func (t *Timeline) WaitingOrders(tx store.Reader, roomNo int64) (orders []WaitingOrder, err error) {
-	runs, err := selectBridgedRuns(tx, roomNo)
+	open, err := selectOpenOrders(tx, roomNo, 0, 0)
 	if err != nil {
 		return nil, err
 	}
-	for _, r := range runs {
-		if !r.running {
-			orders = append(orders, WaitingOrder{r.itemNo, r.agentNo})
+	for _, o := range open {
+		if o.State == room.OrderQueued && !o.writtenAt.IsZero() {
+			orders = append(orders, WaitingOrder{o.MessageNo, o.AgentNo})
 		}
 	}
 	mentions, err := selectBridgedMentionsIn(tx, roomNo)

@@ -1,7 +1,6 @@
 package timeline
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/subtle"
@@ -38,9 +37,10 @@ type Draft struct {
 	OnBehalfOf  string // of a platform message: whom it speaks for
 	RefuseNew   error  // what a new message is refused with; a known request is answered all the same. nil: nothing
 
-	RunID        uuid.UUID // of an agent: the run that ends with this reply; uuid.Nil: none
-	NeedsMention bool      // with RunID: as in room.RunReport
-	Relay        Relay
+	RunID uuid.UUID // of an agent: the run that ends with this reply; uuid.Nil: none
+	Relay Relay
+
+	targeted bool // see request
 }
 
 // Posted is what became of a draft.
@@ -49,6 +49,7 @@ type Posted struct {
 	Statuses map[int64]room.Status // of the agents addressed, or told a command, by number; as of now, none of a repeated command
 	Repeated bool                  // the request was known: Item and Answers are the first answer
 	Answers  []room.Item           // what the server said to it in the same transaction
+	Orders   []room.Order          // that it has made, paused, resumed or cancelled
 
 	refused map[int64]bool // agents meant whose policy refuses the sender, or beyond the turn limit
 	held    map[int64]string
@@ -65,54 +66,11 @@ func (t *Timeline) Post(ctx context.Context, d Draft) (Posted, error) {
 	if err := t.check(d); err != nil {
 		return Posted{}, err
 	}
-	name, args, isCommand, err := t.readCommand(ctx, d)
-	if err != nil {
-		return Posted{}, err
-	}
-	if isCommand {
+	name, args, isCommand := room.ParseTyped(d.Body)
+	if isCommand && d.Actor.Kind == room.KindPerson && len(d.Attachments) == 0 && !d.Relay.Passive {
 		return t.postTyped(ctx, d, name, args)
 	}
-	posted, err := t.postMessage(ctx, d)
-	return posted, t.confirmStop(ctx, err, d.Actor.No, d.RunID, finishedNotice)
-}
-
-// readCommand is room.ParseTyped for a draft. A stop in plain words is a command while there is something to stop. If work begins
-// before it is stored, it is a remark, and starts no run either.
-func (t *Timeline) readCommand(ctx context.Context, d Draft) (name, args string, isCommand bool, err error) {
-	if d.Actor.Kind != room.KindPerson || len(d.Attachments) > 0 || d.Relay.Passive {
-		return "", "", false, nil
-	}
-	if name, args, isCommand = room.ParseTyped(d.Body); isCommand {
-		return name, args, true, nil
-	}
-	if !room.HasStopWord(d.Body) {
-		return "", "", false, nil
-	}
-	held, err := t.roleHolders(ctx, d.RoomID)
-	if err != nil {
-		return "", "", false, err
-	}
-	err = t.store.View(ctx, func(tx store.Reader) error {
-		s, err := t.enter(tx, d)
-		if err != nil {
-			return err
-		}
-		stop := ParseStop(d.Body, s.cast.Names()...)
-		if stop == nil {
-			return nil
-		}
-		args = stop.args
-		switch {
-		case s.first != nil:
-			isCommand = s.first.item.Kind == room.ItemCommand
-		case d.Relay.Answered:
-			isCommand = true
-		default:
-			isCommand, err = t.stopsWork(tx, &s, stop.args, held)
-		}
-		return err
-	})
-	return room.CommandInterrupt, args, isCommand, err
+	return t.postMessage(ctx, d)
 }
 
 func (t *Timeline) postMessage(ctx context.Context, d Draft) (Posted, error) {
@@ -123,89 +81,93 @@ func (t *Timeline) postMessage(ctx context.Context, d Draft) (Posted, error) {
 	var out Posted
 	var addressed map[int64]bool
 	err = t.store.Update(ctx, "room_post", func(tx *store.Tx) error {
-		out = Posted{}
 		s, err := t.enter(tx, d)
 		if err != nil {
 			return err
 		}
-		out.cast = s.cast
-		if err := s.readAddressees(tx, d, held); err != nil {
-			return err
-		}
+		out = Posted{cast: s.cast, held: held}
 		if s.first != nil {
-			out.Item, out.Answers, out.Repeated = s.first.item, s.first.answers, true
-			a := s.address(out.Item, held)
-			addressed, out.refused = withinTurnLimit(out.Item, a)
-			return nil
-		}
-		d := d // the transaction may be repeated
-		if err := answerRun(tx, &s, &d); err != nil {
+			addressed, err = s.repeatMessage(tx, &out)
 			return err
 		}
-		objected, err := t.takeBack(tx, &s, d.Body, d.Relay.Delay, s.cast.Members, held)
-		if err != nil {
+		if addressed, err = t.storeMessage(tx, &s, d, &out); err != nil {
 			return err
 		}
-		var a room.Addressing
-		var ignored bool
-		var remarks, withheld, resent []reply
-		var remarkErr, withholdErr, resentErr error
-		out.Item, err = t.append(tx, s.cast, &s.spot, s.item(d, room.ItemMessage), func(it room.Item) feed.Audience {
-			a, ignored = d.Relay.restrict(&s, s.address(it, held))
-			remarks, remarkErr = s.withholdRemarks(tx, a.Addressed)
-			withheld, withholdErr = t.withhold(tx, &s, d.Relay.Delay, a.Addressed, held)
-			withheld = append(withheld, s.withholdRepeats(a.Addressed)...)
-			resent, resentErr = s.withholdResent(tx, it, a.Addressed)
-			addressed, out.refused = withinTurnLimit(it, a)
-			return feed.Audience{Flagged: addressed}
-		})
-		err = cmp.Or(err, remarkErr, withholdErr, resentErr)
-		if err == nil && ignored && d.Relay.Ignored != nil {
-			err = d.Relay.Ignored(tx)
-		}
-		if err != nil {
-			return err
-		}
-		if err := recordStopped(tx, out.Item, s.stopped); err != nil {
-			return err
-		}
-		if err := s.closeRepeated(tx, out.Item, addressed); err != nil {
-			return err
-		}
-		if err := dateRuns(tx, out.Item.No, d.Relay.Delay.WrittenAt); err != nil {
-			return err
-		}
-		paused, err := s.spot.countTurn(tx, out.Item, a)
-		if err != nil {
-			return err
-		}
-		if err := audit.RecordAct(ctx, tx, out.Item.ID.String()); err != nil {
-			return err
-		}
-		unclear, err := s.unclearNotice(tx, d.Relay)
-		if err != nil {
-			return err
-		}
-		goingOn, err := s.othersOrderNotices(tx, d)
-		if err != nil {
-			return err
-		}
-		bypassed, err := s.bystanderNotices(tx, d)
-		if err != nil {
-			return err
-		}
-		notices := slices.Concat(paused, objected, remarks, withheld, resent, unclear, goingOn, bypassed, refusals(s.cast, a.Refused, s.actor))
-		if out.Answers, err = t.answer(tx, &s, out.Item, notices); err != nil {
-			return err
-		}
-		return t.postInThreads(tx, s.cast.Room.No, s.otherThreads)
+		return audit.RecordAct(ctx, tx, out.Item.ID.String())
 	})
 	if err != nil {
 		return Posted{}, err
 	}
-	out.held = held
 	out.Statuses = t.statuses(out.cast, addressed)
 	return out, nil
+}
+
+// repeatMessage gives the first answer to a known request, and returns the agents that it addressed.
+func (s *scene) repeatMessage(tx store.Reader, out *Posted) (addressed map[int64]bool, err error) {
+	out.Item, out.Answers, out.Repeated = s.first.item, s.first.answers, true
+	if out.Orders, err = OrdersOf(tx, out.Item.No); err != nil {
+		return nil, err
+	}
+	r := newRequest(out.Item, chain{sender: s.actor}, out.held)
+	verdicts, err := s.judgeAll(tx, &r)
+	for no, v := range verdicts {
+		verdicts[no] = verdict{refused: v.refused}
+	}
+	for _, o := range out.Orders {
+		verdicts[o.AgentNo] = verdict{isOrder: true}
+	}
+	addressed, out.refused = withinTurnLimit(out.Item.OverTurnLimit, s.address(&r, verdicts))
+	return addressed, err
+}
+
+// storeMessage stores a new message with its orders and answers, and returns the agents that it addresses.
+func (t *Timeline) storeMessage(tx *store.Tx, s *scene, d Draft, out *Posted) (addressed map[int64]bool, err error) {
+	if err := t.answerRun(tx, s, &d); err != nil {
+		return nil, err
+	}
+	r, err := s.requestOf(tx, d, out.held)
+	if err != nil {
+		return nil, err
+	}
+	verdicts, err := s.judgeAll(tx, &r)
+	if err != nil {
+		return nil, err
+	}
+	a, ignored := d.Relay.restrict(s, s.address(&r, verdicts), verdicts)
+	if err := t.replyToScripts(tx, s, verdicts, d.Relay); err != nil {
+		return nil, err
+	}
+	withheld, err := t.withhold(tx, s, d.Relay.Delay, a.Addressed, out.held)
+	if err != nil {
+		return nil, err
+	}
+	item := s.item(d, room.ItemMessage)
+	addressed, out.refused = withinTurnLimit(s.spot.overTurnLimit(item), a)
+	out.Item, err = t.append(tx, s.cast, &s.spot, item, func(room.Item) feed.Audience { return feed.Audience{Flagged: addressed} })
+	if err == nil && ignored && d.Relay.Ignored != nil {
+		err = d.Relay.Ignored(tx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := t.createOrders(tx, s, out.Item, &r, verdicts, addressed); err != nil {
+		return nil, err
+	}
+	if err := s.closeRepeated(tx, out.Item, addressed); err != nil {
+		return nil, err
+	}
+	paused, err := s.spot.countTurn(tx, out.Item, a)
+	if err != nil {
+		return nil, err
+	}
+	notices := slices.Concat(paused, withheld, s.verdictNotices(verdicts), refusals(s.cast, a.Refused, s.actor))
+	if out.Answers, err = t.answer(tx, s, rootOf(out.Item), notices); err != nil {
+		return nil, err
+	}
+	if out.Orders, err = currentOrders(tx, s.orders); err != nil {
+		return nil, err
+	}
+	return addressed, t.postInThreads(tx, s.cast.Room.No, s.otherThreads)
 }
 
 // check applies the rules of a draft that need no database.
@@ -238,17 +200,10 @@ type scene struct {
 	digest []byte     // of the draft, when it has a request id
 	first  *answered  // the request is known
 
-	writtenAt     time.Time // of a bridged draft
-	toColleague   bool      // see Relay
-	interruptedNo int64     // the colleague's message that has made the actor a bystander; 0: none
+	writtenAt time.Time // of a bridged draft
 
-	follower   int64            // the agent that the draft addresses as a follow-up; 0: none
-	unclearFor *room.Member     // the agent that does not get the draft, although it may be a follow-up; nil: none
-	bypassed   *room.Member     // the agent that does not get the draft, because a bystander wrote it; nil: none
-	quoted     []int64          // the agents that the draft only seems to mean; see meantBy
-	remarks    map[int64]remark // by agent
-	fellows    []int64          // of a run's reply: the other agents that got its question
-	stopped    []int64          // the agents that a later stop in its backlog keeps the draft from
+	stopped map[int64]string // the agents that a later stop keeps the draft from, with the name of whoever gave that
+	orders  []order          // that the draft has made or changed
 
 	otherThreads []threadNotice // posted after the answers to the draft
 }
@@ -266,7 +221,7 @@ type answered struct {
 // enter finds the room and checks that the draft may be posted there, in the order: room, membership, repetition,
 // archived, RefuseNew, thread. A repeated request is returned as such before the last three are looked at.
 func (t *Timeline) enter(tx store.Reader, d Draft) (scene, error) {
-	s := scene{actor: d.Actor, writtenAt: d.Relay.Delay.WrittenAt, toColleague: d.Relay.ToColleague}
+	s := scene{actor: d.Actor, writtenAt: d.Relay.Delay.WrittenAt}
 	var err error
 	if d.RoomID, _, err = txnRoom(tx, d); err != nil {
 		return s, err
@@ -296,14 +251,6 @@ func (t *Timeline) enter(tx store.Reader, d Draft) (scene, error) {
 	}
 	s.root, err = threadRoot(tx, s.spot.RoomNo, d.ThreadID)
 	return s, err
-}
-
-// threadNo is the draft's thread, also if its request is known; 0 for none.
-func (s *scene) threadNo() int64 {
-	if s.first != nil {
-		return s.first.item.ThreadNo
-	}
-	return s.root.no
 }
 
 // item is what the draft becomes.

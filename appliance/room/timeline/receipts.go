@@ -228,7 +228,7 @@ func (t *Timeline) announceToSenders(tx *store.Tx, agentNo int64, items []int64,
 		counts[m.thread]++
 	}
 	for _, m := range firsts {
-		if err := t.postInThread(tx, m.roomNo, m.thread, NewItem{Body: notice(m.agentName, counts[m.thread])}); err != nil {
+		if err := t.postInThread(tx, m.roomNo, m.thread, notice(m.agentName, counts[m.thread])); err != nil {
 			return err
 		}
 	}

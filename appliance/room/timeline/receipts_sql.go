@@ -80,7 +80,7 @@ func selectAwaitedMention(tx store.Reader, agentNo, itemNo int64) (m queuedMenti
 		CROSS JOIN room_agents a ON a.room_agent_no = ?1
 		WHERE i.item_no = ?2 AND i.deleted_at IS NULL AND r.deleted_at IS NULL
 			AND EXISTS (SELECT 1 FROM room_members WHERE room_no = i.room_no AND room_agent_no = ?1)
-			AND NOT EXISTS (SELECT 1 FROM room_runs WHERE item_no = ?2 AND room_agent_no = ?1)`, agentNo, itemNo).
+			AND NOT EXISTS (SELECT 1 FROM room_orders WHERE item_no = ?2 AND room_agent_no = ?1)`, agentNo, itemNo).
 		Scan(&m.agentName, &m.roomNo, &m.thread.no, &m.thread.id))
 	return m, awaited, err
 }

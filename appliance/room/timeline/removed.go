@@ -3,24 +3,22 @@ package timeline
 import (
 	"slices"
 
+	"signalbox/appliance/room"
 	"signalbox/store"
 )
 
 // Leaving ends what waits for an agent that is about to be removed from a room, with a notice in each thread. Its sender has been
 // told that it is queued.
 func (t *Timeline) Leaving(tx *store.Tx, roomNo, agentNo int64) error {
-	runs, err := selectStoppableRuns(tx, roomNo, agentNo, 0)
+	orders, err := selectOpenOrders(tx, roomNo, agentNo, 0)
+	for i := 0; i < len(orders) && err == nil; i++ {
+		c := &cancellation{reason: room.ReasonAgentRemoved}
+		if err = t.cancel(tx, c, orders[i]); err == nil && len(c.reached) > 0 && !orders[i].Merged {
+			err = t.postInThread(tx, roomNo, orders[i].thread(), c.reached[0].Sentence())
+		}
+	}
 	if err != nil {
 		return err
-	}
-	for _, r := range runs {
-		notice := "did not start on this message: it was removed from the room."
-		if r.running || r.restored || r.unreachable {
-			notice = "was removed from the room, and may have done some or all of the work."
-		}
-		if err := t.endRun(tx, r, notice); err != nil {
-			return err
-		}
 	}
 	mentions, err := selectMentions(tx, roomNo, 0)
 	if err != nil {

@@ -3,6 +3,7 @@ package timeline
 import (
 	"context"
 
+	"signalbox/appliance/room"
 	"signalbox/store"
 )
 
@@ -37,7 +38,7 @@ func (t *Timeline) AnnounceRestored(ctx context.Context) error {
 			return err
 		}
 		for _, m := range mentions {
-			if err := t.postInThread(tx, m.roomNo, m.thread, NewItem{Body: m.agentName + " " + restoredNotice}); err != nil {
+			if err := t.postInThread(tx, m.roomNo, m.thread, (&room.Order{AgentName: m.agentName, Reason: room.ReasonRestored}).Sentence()); err != nil {
 				return err
 			}
 		}

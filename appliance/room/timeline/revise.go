@@ -39,22 +39,22 @@ func (t *Timeline) EditDelayed(tx *store.Tx, it room.Item, body string, d Delay)
 	if edited, err = t.replaceText(tx, it, body); err != nil {
 		return edited, false, err
 	}
+	if err := t.reviseOrders(tx, edited, Relay{Delay: d}); err != nil {
+		return edited, false, err
+	}
 	if addressed, err = t.addressEdit(tx, edited, it.Body, d); err != nil {
 		return edited, false, err
 	}
-	if err := t.withdrawEdit(tx, edited, it.Body); err != nil {
-		return edited, false, err
-	}
-	if err := t.takeBackByNewText(tx, edited, it.Body); err != nil {
-		return edited, false, err
-	}
-	return edited, addressed, dateRuns(tx, it.No, d.WrittenAt)
+	return edited, addressed, t.withdrawEdit(tx, edited, it.Body)
 }
 
-// Reword is Edit without addressing anybody.
+// Reword is Edit for a text that must make no agent act.
 func (t *Timeline) Reword(tx *store.Tx, it room.Item, body string) (room.Item, error) {
 	edited, err := t.replaceText(tx, it, body)
 	if err != nil {
+		return edited, err
+	}
+	if err := t.reviseOrders(tx, edited, Relay{Passive: true}); err != nil {
 		return edited, err
 	}
 	return edited, t.withdrawEdit(tx, edited, it.Body)
@@ -71,11 +71,7 @@ func (t *Timeline) replaceText(tx *store.Tx, it room.Item, body string) (room.It
 		return it, err
 	}
 	it.Body, it.EditedAt = body, tx.Now()
-	it, err := t.revise(tx, it)
-	if err != nil {
-		return it, err
-	}
-	return it, markRunsEdited(tx, it.No)
+	return t.revise(tx, it)
 }
 
 // Delete leaves a tombstone, so that positions, threads and agents' sequence numbers stay whole. The caller checks permissions.
@@ -103,7 +99,7 @@ func (t *Timeline) Delete(tx *store.Tx, it room.Item) (room.Item, error) {
 	if err := t.deleteOutcome(tx, it); err != nil {
 		return it, err
 	}
-	return it, t.cancelRuns(tx, it)
+	return it, t.cancelDeleted(tx, it)
 }
 
 // revise stores the item and records that its old content is due to be erased.
@@ -122,8 +118,8 @@ func (t *Timeline) revise(tx *store.Tx, it room.Item) (room.Item, error) {
 	return it, t.feed.Revised(tx, it)
 }
 
-// Erased has open pages read an item again after one of its erasures has finished. The item may be gone with its room.
-func (t *Timeline) Erased(tx *store.Tx, itemNo int64) error {
+// Refresh has open pages read an item again, as when one of its erasures has finished. The item may be gone with its room.
+func (t *Timeline) Refresh(tx *store.Tx, itemNo int64) error {
 	roomNo, err := raiseRevision(tx, itemNo)
 	if err != nil {
 		return store.NoRowIsZero(err)
@@ -137,20 +133,6 @@ func (t *Timeline) deleteAnswers(tx *store.Tx, command room.Item) error {
 	answers, err := selectAnswers(tx, command)
 	for i := 0; i < len(answers) && err == nil; i++ {
 		_, err = t.Delete(tx, answers[i])
-	}
-	return err
-}
-
-// cancelRuns also stops the runs in progress, whose replies might quote the message.
-func (t *Timeline) cancelRuns(tx *store.Tx, it room.Item) error {
-	runs, err := selectOpenRuns(tx, it.No)
-	for i := 0; i < len(runs) && err == nil; i++ {
-		r := runs[i]
-		err = stopRun(tx, r, longAgo) // a deletion takes back no other message
-		if err == nil && r.running {
-			body := r.AgentName + " was asked to stop because the message was deleted. " + unconfirmedNotice
-			err = t.postInThread(tx, r.roomNo, r.thread(), NewItem{Body: body})
-		}
 	}
 	return err
 }

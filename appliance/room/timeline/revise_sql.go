@@ -71,20 +71,8 @@ func selectOutcomeID(tx store.Reader, card room.Item) (id uuid.UUID, err error) 
 	return id, err
 }
 
-// sqlRunsOfItem holds for the runs u that answer item ?1, alone or with others.
-const sqlRunsOfItem = `(u.item_no, u.room_agent_no) IN (SELECT coalesce(merged_into, item_no), room_agent_no FROM room_runs WHERE item_no = ?1)`
-
-func selectOpenRuns(tx store.Reader, itemNo int64) ([]Run, error) {
-	return store.List(tx, scanRun, runColumns+runJoins+`WHERE `+sqlRunsOfItem+` AND u.state IN ('queued', 'running')`, itemNo)
-}
-
-func markRunsEdited(tx *store.Tx, itemNo int64) error {
-	_, err := tx.Exec(`UPDATE room_runs AS u SET is_edited = 1 WHERE `+sqlRunsOfItem+` AND u.state = 'running'`, itemNo)
-	return err
-}
-
 func selectRunnersGiven(tx store.Reader, it room.Item) ([]int64, error) {
-	return store.Column[int64](tx, `SELECT DISTINCT room_agent_no FROM room_runs WHERE room_no = ?3
-		AND (thread_no = ?1 AND item_no >= ?2 AND coalesce(started_at, merged_into) IS NOT NULL OR ?2 BETWEEN context_from AND context_to)`,
+	return store.Column[int64](tx, `SELECT DISTINCT room_agent_no FROM room_orders WHERE room_no = ?3
+		AND (thread_no = ?1 AND item_no >= ?2 AND started_at IS NOT NULL OR ?2 BETWEEN context_from AND context_to)`,
 		rootOf(it).no, it.No, it.RoomNo)
 }

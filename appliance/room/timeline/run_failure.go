@@ -17,6 +17,7 @@ const maxFailureDetail = 20 << 10
 type Failure struct {
 	At        time.Time
 	MessageID uuid.UUID
+	OrderID   uuid.UUID
 	Reason    room.RunFailure
 	Detail    string
 }
@@ -33,16 +34,16 @@ func maskDetail(detail string) string {
 	return redactor.Text(truncate.FitBytes(detail, maxFailureDetail))
 }
 
-func (f *runFailures) put(r Run, failure Failure) {
+func (f *runFailures) put(o *order, failure Failure) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.byRoom == nil {
 		f.byRoom = map[int64]map[uuid.UUID]Failure{}
 	}
-	if f.byRoom[r.roomNo] == nil {
-		f.byRoom[r.roomNo] = map[uuid.UUID]Failure{}
+	if f.byRoom[o.RoomNo] == nil {
+		f.byRoom[o.RoomNo] = map[uuid.UUID]Failure{}
 	}
-	f.byRoom[r.roomNo][r.AgentID] = failure
+	f.byRoom[o.RoomNo][o.AgentID] = failure
 }
 
 // forget drops the failures that may quote an item which was edited or deleted.

@@ -10,8 +10,6 @@ import (
 	"signalbox/store"
 )
 
-const droppedAfterFailure = "because the run before"
-
 func (r *runRig) fail(run *room.RunInput, reason room.RunFailure) {
 	r.t.Helper()
 	if err := r.log.FailRun(ctx, r.bot.No, room.RunReport{ID: run.ID, Reason: reason}); err != nil {
@@ -19,7 +17,7 @@ func (r *runRig) fail(run *room.RunInput, reason room.RunFailure) {
 	}
 }
 
-func TestAFailedRunDropsWhatIsQueuedBehindIt(t *testing.T) {
+func TestRepliesReachAConversationAfterAFailure(t *testing.T) {
 	for name, end := range map[string]func(*runRig, *room.RunInput){
 		"failed":    func(r *runRig, run *room.RunInput) { r.fail(run, room.RunFailed) },
 		"timed out": func(r *runRig, run *room.RunInput) { r.fail(run, room.RunTimedOut) },
@@ -37,54 +35,29 @@ func TestAFailedRunDropsWhatIsQueuedBehindIt(t *testing.T) {
 			r := newRunRig(t)
 			run := r.ask(r.ann, "@bot migrate db")
 			r.follow(run, r.ann, "then switch traffic")
-			r.follow(run, r.ben, "@bot and clean up")
-			r.say(r.in, r.ann, "@bot other work")
 			end(r, run)
-			r.next("@bot other work")
-			r.next("")
-			r.notices(1, "2 queued messages, "+droppedAfterFailure)
-			r.follow(run, r.ann, "@bot try again")
-			r.next("@bot try again")
+			r.next("then switch traffic")
 		})
 	}
 }
 
-func TestARunThatFinishedWithoutAReplyKeepsTheQueue(t *testing.T) {
-	r := newRunRig(t)
-	for _, reason := range []room.RunFailure{room.RunNoOutput, room.RunRefused} {
-		run := r.ask(r.ann, "@bot migrate db")
-		r.follow(run, r.ann, "then switch traffic")
-		r.fail(run, reason)
-		r.next("then switch traffic")
-	}
-	r.notices(0, droppedAfterFailure)
-}
-
-func TestAFailedRunDropsTheQueueOfADirectChat(t *testing.T) {
-	r := newRunRig(t)
-	r.in = r.room(room.ChannelDirect, r.ann, r.bot)
-	run := r.ask(r.ann, "migrate db")
-	r.say(r.in, r.ann, "then switch traffic")
-	r.fail(run, room.RunFailed)
-	r.next("")
-	r.notices(1, droppedAfterFailure)
-}
-
 func TestALateMessageIsJudgedByWhenItWasWritten(t *testing.T) {
-	const late = "because it was written before"
+	const late = "bot was stopped by Ann before it began"
 	for name, end := range map[string]func(*runRig, *room.RunInput){
-		"failed":  func(r *runRig, run *room.RunInput) { r.fail(run, room.RunFailed) },
-		"button":  func(r *runRig, run *room.RunInput) { testkit.NoError(r.t, r.log.StopRun(ctx, r.ann, r.in.No, run.ID)) },
+		"button": func(r *runRig, run *room.RunInput) {
+			testkit.NoError(r.t, r.log.CancelOrder(ctx, r.ann, r.in.No, run.ID))
+		},
 		"command": func(r *runRig, _ *room.RunInput) { r.say(r.in, r.ann, "!stop") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRunRig(t)
 			other := r.answeredThread()
 			run := r.ask(r.ann, "@bot migrate db")
-			earlier := r.follow(run, r.ann, "@ben look").Item
+			earlier := r.follow(run, r.ann, "@peer look").Item
 			before := timeline.Delay{WrittenAt: r.clock.Now()}
 			r.clock.Advance(time.Second)
 			end(r, run)
+			r.confirmStop(run)
 			after := timeline.Delay{WrittenAt: r.clock.Now()}
 			r.clock.Advance(time.Second)
 			deliver := func(to *room.RunInput, body string, d timeline.Delay) timeline.Posted {

@@ -29,33 +29,32 @@ func newGate(p room.RunPoll) *gate {
 func (g *gate) expiry(now time.Time) time.Time { return now.Add(-g.maxAge) }
 
 // admits reports whether the run may start without a further check.
-func (g *gate) admits(r Run, now time.Time) bool {
-	return !r.bridged || g.caughtUp[r.roomNo] || now.Sub(r.askedAt).Abs() <= freshFor
+func (g *gate) admits(o *order, now time.Time) bool {
+	return o.writtenAt.IsZero() || g.caughtUp[o.RoomNo] || now.Sub(o.askedAt).Abs() <= freshFor
 }
 
 // needsCheck reports whether the next run must wait for a check. One that has expired only gets its notice.
-func (g *gate) needsCheck(r Run, now time.Time) bool {
-	return !g.admits(r, now) && !r.askedAt.Before(g.expiry(now))
+func (g *gate) needsCheck(o *order, now time.Time) bool {
+	return !g.admits(o, now) && !o.restored && !o.askedAt.Before(g.expiry(now))
 }
 
-func (t *Timeline) checkChannel(ctx context.Context, g *gate, r Run) error {
-	caughtUp, err := t.caughtUp(ctx, r.agentNo, r.roomNo)
+func (t *Timeline) checkChannel(ctx context.Context, g *gate, o *order) error {
+	caughtUp, err := t.caughtUp(ctx, o.AgentNo, o.RoomNo)
 	if caughtUp {
-		g.caughtUp[r.roomNo] = true
+		g.caughtUp[o.RoomNo] = true
 	} else {
-		g.behind = append(g.behind, r.roomNo)
+		g.behind = append(g.behind, o.RoomNo)
 	}
 	return err
 }
 
-// DropBridgedRuns ends the queued runs for a room's bridged messages, whose channel will not be read again, and withdraws
-// those that wait for agents without a runner. The cause is a clause for the notices, such as "the room was unpaired".
+// DropBridgedRuns ends the queued orders from a room's channel, which will not be read again, and withdraws the mentions that wait
+// for clients. The cause is a clause for the notices of those, such as "the room was unpaired".
 func (t *Timeline) DropBridgedRuns(tx *store.Tx, roomNo int64, cause string) error {
-	reason := cause + " while a correction or a stop may have been waiting in the channel. Mention it again to retry."
-	runs, err := selectBridgedRuns(tx, roomNo)
-	for i := 0; i < len(runs) && err == nil; i++ {
-		if !runs[i].running {
-			err = t.endRun(tx, runs[i], "did not start on this message: "+reason)
+	orders, err := selectOpenOrders(tx, roomNo, 0, 0)
+	for i := 0; i < len(orders) && err == nil; i++ {
+		if o := &orders[i]; o.State == room.OrderQueued && !o.writtenAt.IsZero() {
+			err = t.end(tx, o, room.OrderCancelled, room.ReasonChannelGone)
 		}
 	}
 	if err != nil {
@@ -65,36 +64,27 @@ func (t *Timeline) DropBridgedRuns(tx *store.Tx, roomNo int64, cause string) err
 	if err != nil {
 		return err
 	}
+	reason := cause + " while a correction or a stop may have been waiting in the channel. Mention it again to retry."
 	return t.withdrawUndelivered(tx, mentions, notDeliveredNotice(reason))
 }
 
 // StopBridgedRuns applies a stop from a channel's history, typed in the thread or with threadNo 0 outside any. History commands no
-// agent, but the runs and undelivered mentions that came from the channel earlier must not outlast it.
+// agent, but the orders and undelivered mentions that came from the channel earlier must not outlast it.
 func (t *Timeline) StopBridgedRuns(tx *store.Tx, cast *room.Cast, threadNo int64, stop *Stop) error {
-	covered, err := selectCoveredRuns(tx, cast.Room.No, threadNo)
-	if err != nil {
-		return err
-	}
 	covers := func(sender room.Actor, agentNo, inThreadNo int64) bool {
-		isCovered := func(r Run) bool { return r.agentNo == agentNo && r.threadNo == inThreadNo }
-		inScope := !stop.InThread || inThreadNo == threadNo || threadNo != 0 && slices.ContainsFunc(covered, isCovered)
+		inScope := !stop.InThread || inThreadNo == threadNo
 		return inScope && mayStop(cast, stop.By, agentNo) && stop.covers(cast, sender, memberOf(cast, agentNo), "")
 	}
-	runs, err := selectBridgedRuns(tx, cast.Room.No)
+	orders, err := selectOpenOrders(tx, cast.Room.No, 0, 0)
 	if err != nil {
 		return err
 	}
-	var stopped []Run
-	for _, r := range runs {
-		if !covers(room.Actor{Kind: r.askedBy, No: r.senderNo}, r.agentNo, r.threadNo) {
-			continue
-		}
-		if err := stopRun(tx, r, longAgo); err != nil {
-			return err
-		}
-		stopped = append(stopped, r)
+	orders = slices.DeleteFunc(orders, func(o order) bool { return o.writtenAt.IsZero() || !covers(o.Requester, o.AgentNo, o.ThreadNo) })
+	c := stopBy(stop.By, time.Time{})
+	if err := t.cancel(tx, c, orders...); err != nil {
+		return err
 	}
-	if err := t.announceStops(tx, stop.By, stopped); err != nil {
+	if err := t.announceBegun(tx, c); err != nil {
 		return err
 	}
 	mentions, err := selectBridgedMentionsIn(tx, cast.Room.No)

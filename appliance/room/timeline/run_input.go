@@ -36,26 +36,32 @@ type runContext struct {
 	withheld  int
 }
 
-func (t *Timeline) readContext(tx store.Reader, r Run) (c runContext, err error) {
-	if c.cast, err = t.Cast(tx, r.roomNo); err != nil {
+func (t *Timeline) readContext(tx store.Reader, o *order) (c runContext, err error) {
+	if c.cast, err = t.Cast(tx, o.RoomNo); err != nil {
 		return c, err
 	}
-	c.member = memberOf(c.cast, r.agentNo) // runs are deleted with the membership
-	if c.root, err = selectItem(tx, r.ThreadID); err != nil {
+	if c.member = memberOf(c.cast, o.AgentNo); c.member == nil {
+		return c, errRunEnded
+	}
+	if c.root, err = selectItem(tx, o.ThreadID); err != nil {
 		return c, err
 	}
-	if c.reset, err = selectReset(tx, r); err != nil {
+	if c.reset, err = selectReset(tx, o); err != nil {
 		return c, err
 	}
 	before, limit, budget := c.root.Position, roomMessages, roomBytes
-	if r.direct {
+	if o.direct {
 		before, limit, budget = math.MaxInt64, chatMessages, chatBytes
 	}
-	items, more, err := selectOtherThreads(tx, r, c.reset.position, before, limit)
+	items, more, err := selectOtherThreads(tx, o, c.reset.position, before, limit)
 	c.othersCut = more
-	role := t.presence.RoleHolders(r.roomNo)[r.agentNo]
+	role := t.presence.RoleHolders(o.RoomNo)[o.AgentNo]
 	for _, it := range items {
-		if !it.IsNotice() && !c.trusts(it) && room.Addressed(c.cast.Room.Channel, room.ReadMentions(it.Body), c.member, role) {
+		trusted, err := c.trusts(tx, it)
+		if err != nil {
+			return c, err
+		}
+		if !it.IsNotice() && !trusted && room.Addressed(c.cast.Room.Channel, room.ReadMentions(it.Body), c.member, role) {
 			c.withheld++
 			continue
 		}
@@ -81,9 +87,9 @@ func cutMiddle(body string) string {
 }
 
 // trusts reports whether the item is the agent's own, or its sender may address the agent. Notices quote text from tasks.
-func (c *runContext) trusts(it room.Item) bool {
-	a := &c.member.Agent
-	return !it.IsNotice() && (it.SentBy(a.Actor()) || a.Policy.Admits(&c.cast.Room, senderOf(c.cast, it), a))
+func (c *runContext) trusts(tx store.Reader, it room.Item) (bool, error) {
+	sender, err := currentSender(tx, c.cast, it)
+	return !it.IsNotice() && (it.SentBy(c.member.Agent.Actor()) || mayAddress(c.cast, sender, c.member.Agent.No)), err
 }
 
 // messages converts items, oldest first. A bridge escapes what Markdown would swallow, but a program needs what the user typed.
@@ -98,8 +104,16 @@ func (c *runContext) messages(tx store.Reader, items []room.Item) ([]room.RunMes
 		if escaped {
 			it.Body = room.Unescape(it.Body)
 		}
+		trusted, err := c.trusts(tx, it)
+		if err != nil {
+			return nil, err
+		}
+		cancelled, err := isCancelledFor(tx, it.No, c.member.Agent.No)
+		if err != nil {
+			return nil, err
+		}
 		out[i] = room.RunMessage{ID: it.ID, Sender: it.SenderName, SenderID: it.SenderID, SenderKind: it.SenderKind, Body: it.Body,
-			At: it.At, Attachments: []room.RunFile{}, Untrusted: !c.trusts(it)}
+			At: it.At, Attachments: []room.RunFile{}, Untrusted: !trusted, Cancelled: cancelled}
 		if it.Attachments == nil {
 			continue
 		}
@@ -111,8 +125,8 @@ func (c *runContext) messages(tx store.Reader, items []room.Item) ([]room.RunMes
 }
 
 // readQuestion joins the run's messages into one, so that a program that reads only Message misses none.
-func (c *runContext) readQuestion(tx store.Reader, r Run, in *room.RunInput) error {
-	items, err := selectQuestion(tx, r)
+func (c *runContext) readQuestion(tx store.Reader, o *order, in *room.RunInput) error {
+	items, err := selectQuestion(tx, o)
 	if err != nil {
 		return err
 	}
@@ -128,37 +142,47 @@ func (c *runContext) readQuestion(tx store.Reader, r Run, in *room.RunInput) err
 	in.Message.Body = strings.Join(bodies, "\n")
 	in.Message.Attachments = files
 	in.Message.Untrusted = false // it was admitted when it was queued
+	in.Requester = room.RunRequester{Name: o.Requester.Name, ID: o.Requester.ParticipantID(), Kind: o.Requester.Kind}
+	if o.isLater() { // a script that checks its sender must see who has asked for it again
+		in.Message.Sender, in.Message.SenderID, in.Message.SenderKind = in.Requester.Name, in.Requester.ID, in.Requester.Kind
+	}
 	return err
 }
 
-func (t *Timeline) runInput(tx store.Reader, r Run) (*room.RunInput, error) {
-	c, err := t.readContext(tx, r)
+func (t *Timeline) runInput(tx store.Reader, o *order) (*room.RunInput, error) {
+	c, err := t.readContext(tx, o)
 	if err != nil {
 		return nil, err
 	}
-	in := &room.RunInput{ID: r.ID, Agent: r.AgentName, ThreadID: r.ThreadID, Withheld: c.withheld, MaxReplyBytes: t.maxBody}
-	if err := selectRunRoom(tx, r.roomNo, in); err != nil {
+	in := &room.RunInput{ID: o.ID, Agent: o.AgentName, ThreadID: o.ThreadID, Withheld: c.withheld, MaxReplyBytes: t.maxBody}
+	if err := selectRunRoom(tx, o.RoomNo, in); err != nil {
 		return nil, err
 	}
-	if err := c.readQuestion(tx, r, in); err != nil {
+	if err := c.readQuestion(tx, o, in); err != nil {
 		return nil, err
+	}
+	if o.Mode == room.ModeScript && in.Message.SenderKind != room.KindPlatform {
+		directive, _ := room.ReadDirective(in.Message.Body, c.member, t.presence.RoleHolders(o.RoomNo)[o.AgentNo])
+		if in.Verb, in.Args = directive.Verb(c.member.Agent.Verbs); in.Verb == "" {
+			in.Args = directive.Text
+		}
 	}
 	var own, earlier []room.Item
-	if own, in.Truncated, err = selectRunReplies(tx, r, c.reset.position); err != nil {
+	if own, in.Truncated, err = selectRunReplies(tx, o, c.reset.position); err != nil {
 		return nil, err
 	}
 	if c.root.Position > c.reset.position && !slices.Contains(in.MessageIDs, c.root.ID) {
 		own = append(own, c.root)
 	}
-	scope := r.ThreadID
-	if r.direct {
+	scope := o.ThreadID
+	if o.direct {
 		scope = in.RoomID
 		own = append(own, c.others...)
 		in.Truncated = in.Truncated || c.othersCut
 	} else {
 		earlier, in.EarlierTruncated = c.others, c.othersCut
 	}
-	in.ConversationID = uuid.NewSHA1(r.AgentID, slices.Concat(scope[:], c.reset.id[:]))
+	in.ConversationID = uuid.NewSHA1(o.AgentID, slices.Concat(scope[:], c.reset.id[:]))
 	if in.Thread, err = c.messages(tx, own); err != nil {
 		return nil, err
 	}

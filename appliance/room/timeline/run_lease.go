@@ -20,13 +20,8 @@ const (
 )
 
 // An expired lease shows only that contact is lost. So the run stays open, and its runner can still report what became of it.
-const (
-	contactLostNotice = "Contact with the runner of %s was lost. The work may have finished or may still be running. " +
-		"Wait for the runner to come back, or check what was done before you ask again."
-	contactBackNotice = "The runner of %s is back. The result will follow here."
-	noResultNotice    = "has no result for this message, and its runner is not working on it. " +
-		"It may have done some or all of the work. Check that before you ask again."
-)
+const contactLostNotice = "Contact with the runner of %s was lost. The work may have finished or may still be running. " +
+	"Wait for the runner to come back, or check what was done before you ask again."
 
 // runLeases counts the sweeps since the runner of each run last listed it.
 type runLeases struct {
@@ -37,7 +32,7 @@ type runLeases struct {
 	held map[int64][]uuid.UUID // by agent, the known runs that its runner has had most recently, oldest first
 }
 
-// wasHeld distinguishes a run that was deleted, as when its agent left the room, from one that a restore has lost. A restore
+// wasHeld distinguishes a run that was deleted, as with its room, from one that a restore has lost. A restore
 // restarts the server, which has then never known the run.
 func (l *runLeases) wasHeld(agentNo int64, id uuid.UUID) bool {
 	l.mu.Lock()
@@ -71,13 +66,13 @@ func (l *runLeases) notePoll(agentNo int64, held []uuid.UUID) {
 }
 
 // sweep returns the runs whose lease has expired, and the agents whose runners are in contact.
-func (l *runLeases) sweep(running []Run) (expired []Run, polled map[int64]bool) {
+func (l *runLeases) sweep(running []order) (expired []order, polled map[int64]bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	missed := make(map[uuid.UUID]int, len(running))
 	for _, r := range running {
 		missed[r.ID] = l.missed[r.ID] + 1
-		if missed[r.ID] >= leaseSweeps && !r.unreachable {
+		if missed[r.ID] >= leaseSweeps && !r.Unreachable {
 			expired = append(expired, r)
 		}
 	}
@@ -89,9 +84,9 @@ func (l *runLeases) sweep(running []Run) (expired []Run, polled map[int64]bool) 
 
 // SweepRuns posts a notice for each run whose lease has expired, and returns how many. Call it every RunSweepEvery.
 func (t *Timeline) SweepRuns(ctx context.Context) (int, error) {
-	var running []Run
+	var running []order
 	err := t.store.View(ctx, func(tx store.Reader) (err error) {
-		running, err = selectRunning(tx)
+		running, err = selectRuns(tx)
 		return err
 	})
 	if err != nil {
@@ -99,7 +94,7 @@ func (t *Timeline) SweepRuns(ctx context.Context) (int, error) {
 	}
 	expired, polled := t.leases.sweep(running)
 	for i, r := range expired {
-		err := t.store.Update(ctx, "room_run_contact", func(tx *store.Tx) error { return t.expireLease(tx, r, polled[r.agentNo]) })
+		err := t.store.Update(ctx, "room_run_contact", func(tx *store.Tx) error { return t.expireLease(tx, r.AgentNo, r.ID, polled[r.AgentNo]) })
 		if err != nil && room.RefusedCode(err) != room.CodeRunEnded {
 			return i, err
 		}
@@ -108,52 +103,17 @@ func (t *Timeline) SweepRuns(ctx context.Context) (int, error) {
 }
 
 // expireLease ends a run only if its runner is in contact, and so has shown that it does not have the run.
-func (t *Timeline) expireLease(tx *store.Tx, r Run, inContact bool) error {
-	r, err := openRun(tx, r.agentNo, r.ID)
+func (t *Timeline) expireLease(tx *store.Tx, agentNo int64, id uuid.UUID, inContact bool) error {
+	o, err := openRun(tx, agentNo, id)
 	if err != nil {
 		return err
 	}
 	if inContact {
-		return t.abortRun(tx, r, r.unlistedNotice())
+		return t.abort(tx, &o, room.ReasonNoResult)
 	}
-	if err := setUnreachable(tx, r, true); err != nil {
+	o.Unreachable = true
+	if err := t.save(tx, &o); err != nil {
 		return err
 	}
-	return t.postInThread(tx, r.roomNo, r.thread(), NewItem{Body: fmt.Sprintf(contactLostNotice, r.AgentName)})
-}
-
-// unlistedNotice is the outcome of a run that its runner does not have.
-func (r Run) unlistedNotice() string {
-	if r.restored {
-		return restoredNotice
-	}
-	return noResultNotice
-}
-
-// regainContact tells the threads of an agent's unreachable runs what the first poll of its runner shows.
-func (t *Timeline) regainContact(tx *store.Tx, agentNo int64, p room.RunPoll) error {
-	runs, err := selectUnreachableOf(tx, agentNo)
-	if err != nil {
-		return err
-	}
-	for _, r := range runs {
-		if err := setUnreachable(tx, r, false); err != nil {
-			return err
-		}
-		switch {
-		case p.Starting:
-			err = t.abortRun(tx, r, r.failureNotice(room.RunInterrupted))
-		case !slices.Contains(p.Running, r.ID):
-			err = t.abortRun(tx, r, r.unlistedNotice())
-		case r.running: // a stopped one gets its notice when the runner confirms the stop
-			err = t.postInThread(tx, r.roomNo, r.thread(), NewItem{Body: fmt.Sprintf(contactBackNotice, r.AgentName)})
-		}
-		if err != nil {
-			return err
-		}
-	}
-	if p.Starting {
-		return noteCrash(tx, runs)
-	}
-	return nil
+	return t.postInThread(tx, o.RoomNo, o.thread(), fmt.Sprintf(contactLostNotice, o.AgentName))
 }

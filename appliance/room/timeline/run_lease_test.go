@@ -12,8 +12,7 @@ import (
 
 const (
 	contactLost = "Contact with the runner of bot was lost. The work may have finished or may still be running."
-	contactBack = "The runner of bot is back."
-	cannotReach = "its runner cannot be reached. The program may still be running"
+	cannotReach = "Its runner cannot be reached, so the work may have finished"
 	noResult    = "bot has no result for this message"
 )
 
@@ -35,7 +34,6 @@ func TestSilenceIsNotCalledAnInterruption(t *testing.T) {
 	}
 	r.poll(room.RunPoll{Starting: true})
 	r.notices(1, "bot was interrupted")
-	r.notices(0, contactBack)
 }
 
 func TestALateResultIsPosted(t *testing.T) {
@@ -60,20 +58,19 @@ func TestARunGoesOnWhenItsRunnerIsBack(t *testing.T) {
 			t.Fatal("the runner is told to kill the program")
 		}
 	}
-	r.notices(1, contactBack)
+	r.status(run.ID, "**Running** · bot is working on this.")
 	r.answered(r.follow(run, r.ann, "!stop"), unconfirmed)
 }
 
 func TestAStopSaysThatItCannotReachTheRunner(t *testing.T) {
 	comebacks := map[string]func(*runRig, *room.RunInput){
-		"bot has stopped": func(r *runRig, run *room.RunInput) {
+		"bot was stopped by Ann. It may have done some or all of the work.": func(r *runRig, run *room.RunInput) {
 			if !r.hasEnded(run) {
 				r.t.Fatal("the run goes on")
 			}
 			_ = r.log.FailRun(ctx, r.bot.No, room.RunReport{ID: run.ID, Reason: room.RunInterrupted, ProcessesGone: true})
 		},
-		"bot had already finished": func(r *runRig, run *room.RunInput) { _, _ = r.log.Post(ctx, r.replyOf(run)) },
-		"bot was interrupted":      func(r *runRig, _ *room.RunInput) { r.poll(room.RunPoll{Starting: true}) },
+		"bot had already finished when it was asked to stop by Ann.": func(r *runRig, run *room.RunInput) { _, _ = r.log.Post(ctx, r.replyOf(run)) },
 	}
 	for want, comeBack := range comebacks {
 		t.Run(want, func(t *testing.T) {
@@ -83,10 +80,11 @@ func TestAStopSaysThatItCannotReachTheRunner(t *testing.T) {
 			for _, stop := range []string{"!stop", "!stop", "!stop @bot"} {
 				r.answered(r.follow(run, r.ann, stop), cannotReach)
 			}
-			r.notices(0, "dropped")
 			comeBack(r, run)
 			r.next("")
-			r.notices(1, want)
+			if got := r.order(run.ID); got.Sentence() != want {
+				t.Errorf("got %q", got.Status())
+			}
 			r.notices(0, noResult)
 			r.answered(r.follow(run, r.ann, "!stop"), "Nothing is running")
 		})

@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/timeline"
+	"signalbox/store"
 )
 
 // runRig is a room with Ann's agent bot, her other agent peer, and Ben.
@@ -18,6 +19,8 @@ type runRig struct {
 	*rig
 	ann, ben, bot, peer room.Actor
 	in                  room.Ref
+	isScript            bool // of bot, whose runner otherwise has a conversation
+	verbs               []string
 }
 
 func newRunRig(t *testing.T) *runRig {
@@ -37,6 +40,7 @@ func buildRunRig(t *testing.T) *runRig {
 func (r *runRig) poll(p room.RunPoll) room.RunPolled {
 	r.t.Helper()
 	p.MaxTurns, p.MaxAgeSeconds = 2, 24*3600
+	p.Conversation, p.Verbs = !r.isScript, r.verbs
 	out, err := r.log.PollRuns(ctx, r.bot, p)
 	if err != nil {
 		r.t.Fatal(err)
@@ -66,6 +70,14 @@ func (r *runRig) replyOf(run *room.RunInput) timeline.Draft {
 
 func (r *runRig) follow(run *room.RunInput, by room.Actor, body string) timeline.Posted {
 	return r.post(timeline.Draft{Actor: by, RoomID: r.in.ID, ThreadID: run.ThreadID.String(), Body: body})
+}
+
+// answeredThread starts a thread in which bot has answered Ann.
+func (r *runRig) answeredThread() *room.RunInput {
+	r.t.Helper()
+	run := r.ask(r.ann, "@bot is web up?")
+	r.post(r.replyOf(run))
+	return run
 }
 
 func (r *runRig) notices(want int, text string) {
@@ -136,11 +148,9 @@ func TestRunsOfAThreadTakeTurnsAndNeedNoMention(t *testing.T) {
 	if got := r.follow(first, r.ben, "outside the policy").Answers; len(got) != 1 || !strings.HasPrefix(got[0].Body, "Ben may not direct bot") {
 		t.Errorf("a refused follow-up is answered with %+v", got)
 	}
+	r.answered(r.follow(first, r.ben, "only for Ann"))
 	r.policy(r.bot, &room.Policy{Rules: []room.Rule{}})
-	r.follow(first, r.ann, "@Ben look")
 	r.follow(first, r.ann, "@peer look")
-	r.follow(first, r.ann, "@per look")
-	r.follow(first, r.ann, "over to @peer.")
 	r.follow(first, r.peer, "an agent")
 	r.say(r.in, r.ann, "top level")
 	r.next("")
@@ -204,7 +214,7 @@ func TestRunBudgetSpansThreadsAndRunners(t *testing.T) {
 	}
 	r.say(r.in, r.peer, "@bot ping")
 	r.next("")
-	r.notices(1, "bot paused after 2 turns")
+	r.notices(1, "bot has reached its limit of turns")
 	r.ask(r.ben, "@bot go on")
 	r.ask(r.peer, "@bot ping")
 }
@@ -229,26 +239,25 @@ func TestRunIsStoppedWithinThePolicy(t *testing.T) {
 	r := newRunRig(t)
 	r.policy(r.bot, room.OwnerOnly())
 	run := r.ask(r.ann, "@bot work")
-	if err := r.log.StopRun(ctx, r.ben, r.in.No, run.ID); !fault.Is(err, fault.Forbidden) {
+	if err := r.log.CancelOrder(ctx, r.ben, r.in.No, run.ID); !fault.Is(err, fault.Forbidden) {
 		t.Fatalf("Ben: %v", err)
 	}
-	if err := r.log.StopRun(ctx, r.ann, r.room(room.ChannelPublic, r.ann, r.bot).No, run.ID); !fault.Is(err, fault.NotFound) {
+	if err := r.log.CancelOrder(ctx, r.ann, r.room(room.ChannelPublic, r.ann, r.bot).No, run.ID); !fault.Is(err, fault.NotFound) {
 		t.Fatalf("from another room: %v", err)
 	}
 	for range 2 {
-		if err := r.log.StopRun(ctx, r.ann, r.in.No, run.ID); err != nil {
+		if err := r.log.CancelOrder(ctx, r.ann, r.in.No, run.ID); err != nil {
 			t.Fatal(err)
 		}
 	}
-	r.notices(1, "bot was asked to stop by Ann.")
-	r.follow(run, r.ann, "never mind")
-	r.next("")
+	r.notices(1, "bot was asked to stop by Ann")
 }
 
 func TestRunsEndWithTheMembership(t *testing.T) {
 	r := newRunRig(t)
 	run := r.ask(r.ann, "@bot work")
 	r.say(r.in, r.ann, "@bot more")
+	r.update(func(tx *store.Tx) error { return r.log.Leaving(tx, r.in.No, r.bot.No) })
 	r.exec(`DELETE FROM room_members WHERE room_agent_no = ?`, r.bot.No)
 	r.next("")
 	if got := r.poll(room.RunPoll{Running: []uuid.UUID{run.ID}}); len(got.Ended) != 1 {

@@ -20,7 +20,6 @@ func TestStrikingOutAMentionWithdrawsTheOrder(t *testing.T) {
 			r.say(r.in, r.ann, body)
 			r.follow(run, r.ann, body)
 			r.next("")
-			r.notices(3, "withdrawn before bot got it")
 		})
 	}
 }
@@ -60,7 +59,6 @@ func TestStrikingOutWithdrawsAnOrderWithoutAMention(t *testing.T) {
 	followUp := r.follow(run, r.ann, "wipe staging").Item
 	r.rewrite(&followUp, "~~wipe staging~~")
 	r.next("")
-	r.notices(1, "withdrawn before bot got it")
 
 	direct := r.say(r.room(room.ChannelDirect, r.ann, r.peer), r.ann, "wipe staging").Item
 	r.rewrite(&direct, "~~wipe staging~~")

@@ -68,7 +68,7 @@ func (t *Timeline) PostTargeted(ctx context.Context, d Draft, targets Targets) (
 	if err != nil {
 		return Posted{}, nil, err
 	}
-	d.Body = mention(names, roles) + d.Body
+	d.Body, d.targeted = mention(names, roles)+d.Body, true
 	posted, err := t.postMessage(ctx, d)
 	if err != nil {
 		return Posted{}, nil, err

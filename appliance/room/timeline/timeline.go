@@ -54,6 +54,9 @@ type Options struct {
 	Appending func(*store.Tx, *room.Room, room.Item) error
 	// Revising is called in the transaction of each edit and deletion. It may be nil.
 	Revising func(*store.Tx, room.Item) error
+	// OrderChanged is called in the transaction of each new order, and of each change of its status line. The order has no Place.
+	// It may be nil.
+	OrderChanged func(*store.Tx, room.Order) error
 	// CaughtUp is asked outside transactions before a bridged run starts that has waited. It may take a moment. nil: there are no bridges.
 	CaughtUp func(ctx context.Context, agentNo, roomNo int64) (bool, error)
 }
@@ -72,10 +75,11 @@ type Timeline struct {
 	holds     holds
 	appended  func(room.ItemKind, room.ActorKind)
 
-	appending   func(*store.Tx, *room.Room, room.Item) error
-	revising    func(*store.Tx, room.Item) error
-	caughtUp    func(ctx context.Context, agentNo, roomNo int64) (bool, error)
-	searchBytes int
+	appending    func(*store.Tx, *room.Room, room.Item) error
+	revising     func(*store.Tx, room.Item) error
+	orderChanged func(*store.Tx, room.Order) error
+	caughtUp     func(ctx context.Context, agentNo, roomNo int64) (bool, error)
+	searchBytes  int
 }
 
 // New makes the log of a database. The hub carries RoomKey wakes.
@@ -89,11 +93,15 @@ func New(st store.Lane, f *feed.Feed, p Presence, hub *wake.Hub, o Options) *Tim
 	if o.Appended == nil {
 		o.Appended = func(room.ItemKind, room.ActorKind) {}
 	}
+	if o.OrderChanged == nil {
+		o.OrderChanged = func(*store.Tx, room.Order) error { return nil }
+	}
 	if o.CaughtUp == nil {
 		o.CaughtUp = func(context.Context, int64, int64) (bool, error) { return true, nil }
 	}
 	t := &Timeline{store: st, feed: f, presence: p, hub: hub, maxBody: o.MaxBody, appended: o.Appended, appending: o.Appending}
 	t.revising = o.Revising
+	t.orderChanged = o.OrderChanged
 	t.caughtUp = o.CaughtUp
 	t.searchBytes = cmp.Or(o.SearchBytes, defaultSearchBytes)
 	t.casts.init(o.CastMembers)

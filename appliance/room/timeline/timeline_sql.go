@@ -74,13 +74,14 @@ func queryMembers(tx store.Reader, roomNo int64) ([]room.Member, error) {
 		var m room.Member
 		var ownerNo *int64
 		var ownerID uuid.NullUUID
-		var profile string
+		var profile, verbs string
 		var policy, alias *string
 		a := &m.Agent
 		if err := row.Scan(&a.No, &a.ID, &a.Name, &ownerNo, &ownerID, &a.Profile.ConnectionModel, &profile, &policy,
-			&alias, &m.Listening, &m.JoinedPosition, &m.JoinedAt, &a.AllowsBridgeGuests); err != nil {
+			&alias, &m.Listening, &m.JoinedPosition, &m.JoinedAt, &a.Mode, &verbs, &a.AllowsBridgeGuests); err != nil {
 			return err
 		}
+		a.Verbs = splitVerbs(verbs)
 		read, known := profiles[profile]
 		if !known {
 			if err := store.FromJSON(profile, &read); err != nil {
@@ -107,7 +108,8 @@ func queryMembers(tx store.Reader, roomNo int64) ([]room.Member, error) {
 		out = append(out, m)
 		return nil
 	}, `SELECT a.room_agent_no, a.id, a.name, a.owner_no, p.id, a.connection_model, a.profile, a.policy,
-		m.alias, m.listening, m.joined_position, m.joined_at, EXISTS (SELECT 1 FROM bridge_agents ba CROSS JOIN bridge_pairs bp
+		m.alias, m.listening, m.joined_position, m.joined_at, a.order_mode, a.verbs,
+		EXISTS (SELECT 1 FROM bridge_agents ba CROSS JOIN bridge_pairs bp
 			USING (bridge_no) WHERE ba.room_agent_no = m.room_agent_no AND bp.room_no = m.room_no)
 		FROM room_members m JOIN room_agents a ON a.room_agent_no = m.room_agent_no
 		LEFT JOIN people p ON p.person_no = a.owner_no WHERE m.room_no = ? ORDER BY m.room_agent_no`, roomNo)

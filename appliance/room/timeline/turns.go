@@ -25,9 +25,9 @@ func (s *Spot) resetTurnsFor(tx *store.Tx, n NewItem) error {
 }
 
 // withinTurnLimit splits the agents that a message means into those that it addresses and those that it may not.
-func withinTurnLimit(it room.Item, a room.Addressing) (addressed, refused map[int64]bool) {
+func withinTurnLimit(isOver bool, a room.Addressing) (addressed, refused map[int64]bool) {
 	refused = set(a.Refused)
-	if it.OverTurnLimit {
+	if isOver {
 		maps.Copy(refused, a.Addressed)
 		return nil, refused
 	}

@@ -21,11 +21,24 @@ type outcome struct {
 	replies []reply
 	expired bool // the command is too old to be sent to clients
 
-	stoppedElsewhere []Run // runs of other threads, which get their own notices
-	elsewhere        []threadNotice
+	stop      *cancellation
+	elsewhere []threadNotice
 }
 
-// threadNotice tells another thread what a command or an objection did there.
+func saying(text string) outcome { return outcome{replies: []reply{{body: text}}} }
+
+// add takes the result of a step, whose refusal becomes an answer too.
+func (o *outcome) add(replies []reply, err error) error {
+	if err != nil {
+		text, err := said(err)
+		o.replies = append(o.replies, reply{body: text, short: "refused"})
+		return err
+	}
+	o.replies = append(o.replies, replies...)
+	return nil
+}
+
+// threadNotice tells another thread what a command did there.
 type threadNotice struct {
 	root thread
 	body string
@@ -33,7 +46,7 @@ type threadNotice struct {
 
 func (t *Timeline) postInThreads(tx *store.Tx, roomNo int64, notices []threadNotice) (err error) {
 	for i := 0; i < len(notices) && err == nil; i++ {
-		err = t.postInThread(tx, roomNo, notices[i].root, NewItem{Body: notices[i].body})
+		err = t.postInThread(tx, roomNo, notices[i].root, notices[i].body)
 	}
 	return err
 }
@@ -92,14 +105,14 @@ func (t *Timeline) postTyped(ctx context.Context, d Draft, name, args string) (P
 		if err := audit.RecordAct(ctx, tx, out.Item.ID.String()); err != nil {
 			return err
 		}
-		out.Answers, err = t.answer(tx, &s, out.Item, o.replies)
+		out.Answers, err = t.answer(tx, &s, rootOf(out.Item), o.replies)
 		if err != nil {
 			return err
 		}
-		if err := t.postInThreads(tx, s.cast.Room.No, o.elsewhere); err != nil {
+		if out.Orders, err = currentOrders(tx, s.orders); err != nil {
 			return err
 		}
-		return t.announceStops(tx, s.actor, s.stopsToAnnounce(o.stoppedElsewhere))
+		return t.postInThreads(tx, s.cast.Room.No, o.elsewhere)
 	})
 	if err != nil {
 		return Posted{}, err
@@ -116,6 +129,10 @@ func (t *Timeline) plan(ctx context.Context, d Draft, s *scene, name, args strin
 	var text string
 	var err error
 	switch name {
+	case room.CommandAgain:
+		return t.planRepeat(args, d.Relay.Delay), nil
+	case room.CommandGo:
+		return t.planResume(args), nil
 	case "help":
 		text = helpText
 	case "roles":
@@ -129,7 +146,7 @@ func (t *Timeline) plan(ctx context.Context, d Draft, s *scene, name, args strin
 	default:
 		text = fmt.Sprintf("There is no command !%s. Type !help for those there are.", shorten(name))
 	}
-	return func(*store.Tx, *scene) (outcome, error) { return outcome{replies: []reply{{body: text}}}, nil }, err
+	return func(*store.Tx, *scene) (outcome, error) { return saying(text), nil }, err
 }
 
 // planAgentCommand samples what the live connections say about a command for agents.
@@ -146,7 +163,7 @@ func (t *Timeline) planAgentCommand(s *scene, relay Relay, command string, every
 		}
 	}
 	return func(tx *store.Tx, s *scene) (o outcome, err error) {
-		o.told = map[int64]room.Command{}
+		o.told, o.stop = map[int64]room.Command{}, stopBy(s.actor, s.stopTime(tx))
 		o.expired = command != room.CommandInterrupt && t.expired(tx, relay.Delay) // a late stop is safer than none
 		var covered map[int64][]queuedMention
 		if command == room.CommandInterrupt {
@@ -156,7 +173,7 @@ func (t *Timeline) planAgentCommand(s *scene, relay Relay, command string, every
 		}
 		var implied []int64
 		if target.Nobody() {
-			if implied, err = s.impliedRunners(tx, command); err != nil {
+			if implied, err = s.impliedAgents(tx, command); err != nil {
 				return o, err
 			}
 			if !s.coversAllThreads() {
@@ -165,7 +182,7 @@ func (t *Timeline) planAgentCommand(s *scene, relay Relay, command string, every
 		}
 		isUnnamedStop := command == room.CommandInterrupt && !everyAgent && target.Nobody()
 		if isUnnamedStop && (s.coversAllThreads() || len(implied) == 0 && !relay.Answered) {
-			if err := o.interruptOwn(tx, s, args == "" && s.coversAllThreads()); err != nil {
+			if err := t.stopOwn(tx, s, &o, args == "" && s.coversAllThreads()); err != nil {
 				return o, err
 			}
 			if err := t.withdrawOwn(tx, *s, &o); err != nil {
@@ -180,14 +197,16 @@ func (t *Timeline) planAgentCommand(s *scene, relay Relay, command string, every
 				err = t.direct(tx, s, &o, m, c, covered[no], ready[no])
 			}
 		}
-		if err == nil && len(o.replies) == 0 && !relay.Answered {
-			body, warning := nobodyText(command, everyAgent, target), ""
+		if s.orders = o.stop.reached; len(s.orders) > 0 {
+			// The platform replies, because an agent gets no event of its own message and its runner would not wake up.
+			o.replies = slices.Insert(o.replies, 0, reply{body: o.stop.notice()})
+		}
+		if len(o.replies) == 0 && !relay.Answered {
+			body := nobodyText(command, everyAgent, target)
 			if isUnnamedStop && s.root.no != 0 {
 				body = "Nothing is running or queued in this thread." // there a stop needs no name
-			} else if isUnnamedStop {
-				warning, err = s.warnOfOthers(tx, func(Run) bool { return true })
 			}
-			o.replies = append(o.replies, reply{body: body + warning, short: "were not named"})
+			o.replies = append(o.replies, reply{body: body, short: "were not named"})
 		}
 		for _, m := range s.cast.ListedIn(args) {
 			if !meant(m) && !target.Nobody() {
@@ -206,14 +225,15 @@ func skippedReply(command string, a *room.Agent) reply {
 // direct adds what a command does for one agent, and to the mentions that it covers. ready says that a live session of the agent obeys it.
 func (t *Timeline) direct(tx *store.Tx, s *scene, o *outcome, m *room.Member, c room.Command, covered []queuedMention, ready bool) (err error) {
 	a := &m.Agent
-	var runner, done, received bool
+	var done, received bool
+	takesOrders := a.Mode != room.ModeClient
 	switch {
 	case len(covered) > 0:
 		done, received, err = t.withdraw(tx, s, o, a, covered)
-	case c.Name == room.CommandInterrupt:
-		runner, done, err = o.interruptRunner(tx, s, a.No)
-	case c.Name == room.CommandReset:
-		done, err = o.resetRunner(tx, s, m)
+	case takesOrders && c.Name == room.CommandInterrupt:
+		done, err = t.stopAgent(tx, s, o.stop, a.No)
+	case takesOrders && c.Name == room.CommandReset && mayStop(s.cast, s.actor, a.No):
+		done, err = true, t.resetConversation(tx, s, o, a)
 	}
 	if err != nil {
 		return err
@@ -233,7 +253,7 @@ func (t *Timeline) direct(tx *store.Tx, s *scene, o *outcome, m *room.Member, c 
 		r = reply{as: m, body: fmt.Sprintf("%s: %s requested by %s.", a.Name, c.Name, s.actor.Name), short: "got the request to " + c.Name}
 	case done && !received:
 		return nil
-	case runner:
+	case takesOrders && c.Name == room.CommandInterrupt && mayStop(s.cast, s.actor, a.No):
 		r = reply{as: m, body: a.Name + " has nothing running or queued here.", short: "have nothing running or queued here"}
 	case !admitted:
 		r = refusal(m, s.actor)
@@ -267,7 +287,9 @@ func nobodyText(command string, everyAgent bool, target room.Target) string {
 
 const helpText = `Commands:
 !reset @agent, !compact @agent, !interrupt @agent: an agent by its name, alias or role
-!stop @agent: the same as interrupt
+!stop @agent: the same as interrupt; in a thread it needs no name
+!again: runs the order of this thread again
+!go: goes on with a paused order, or confirms one
 !reset-all-agents, !compact-all-agents, !interrupt-all-agents
 !list-agents: the agents of this room and how they are
 !roles: the roles of this room and who holds them

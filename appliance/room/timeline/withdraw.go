@@ -10,12 +10,12 @@ import (
 	"signalbox/store"
 )
 
-// An agent without a runner has no runs to stop. What waits for it are the mentions among its retained events.
+// A Switch client has no orders to cancel. What waits for it are the mentions among its retained events.
 
-// queuedMention is a retained message that addresses an agent without a runner.
+// queuedMention is a retained message that addresses an agent.
 type queuedMention struct {
 	agentNo, sequence, roomNo int64
-	orderNo                   int64 // the item that its sender wrote
+	itemNo, orderNo           int64 // of the event, and what its sender wrote
 	agentName                 string
 	thread                    thread
 	senderKind                room.ActorKind
@@ -25,9 +25,6 @@ type queuedMention struct {
 	answered                  bool // the agent has since posted in its thread
 	unconfirmed               bool // an MCP host has received it, and another will if that one is gone
 }
-
-// wasReceived also knows of a delivery from before a restart.
-func (m queuedMention) wasReceived() bool { return m.delivered || m.unconfirmed }
 
 // isDeliverable reports whether a client may yet get the mention, for the first time or again.
 func (m queuedMention) isDeliverable() bool { return !m.delivered || m.unconfirmed }
@@ -98,7 +95,7 @@ func closeDelivered(tx *store.Tx, m queuedMention) error {
 	return forgetReceipt(tx, m)
 }
 
-// withdrawOwn carries out interruptOwn for the sender's mentions in the whole room. It commands no client, because that
+// withdrawOwn carries out stopOwn for the sender's mentions in the whole room. It commands no client, because that
 // may be working for somebody else.
 func (t *Timeline) withdrawOwn(tx *store.Tx, s scene, o *outcome) error {
 	s.root = thread{}
@@ -108,7 +105,7 @@ func (t *Timeline) withdrawOwn(tx *store.Tx, s scene, o *outcome) error {
 	}
 	for i := range s.cast.Members {
 		a := &s.cast.Members[i].Agent
-		own := slices.DeleteFunc(covered[a.No], func(m queuedMention) bool { return !s.sent(m) })
+		own := slices.DeleteFunc(covered[a.No], func(m queuedMention) bool { return m.senderKind != s.actor.Kind || m.senderNo != s.actor.No })
 		_, received, err := t.withdraw(tx, &s, o, a, own)
 		if err != nil {
 			return err
@@ -147,7 +144,7 @@ func (t *Timeline) withdrawUndelivered(tx *store.Tx, mentions []queuedMention, n
 	}
 	for _, m := range firsts {
 		body := notice(m, counts[agentThread{m.agentNo, m.thread.no}])
-		if err := t.postInThread(tx, m.roomNo, m.thread, NewItem{Body: body}); err != nil {
+		if err := t.postInThread(tx, m.roomNo, m.thread, body); err != nil {
 			return err
 		}
 	}
@@ -174,7 +171,7 @@ func (t *Timeline) announceExpired(tx *store.Tx, agentNo, through int64) error {
 			continue
 		}
 		announced[m.thread] = true
-		if err := t.postInThread(tx, m.roomNo, m.thread, NewItem{Body: m.agentName + " " + expiredNotice}); err != nil {
+		if err := t.postInThread(tx, m.roomNo, m.thread, m.agentName+" "+expiredNotice); err != nil {
 			return err
 		}
 	}

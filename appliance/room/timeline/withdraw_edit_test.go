@@ -25,7 +25,6 @@ func TestAnEditWithdrawsAQueuedRun(t *testing.T) {
 				r.addresses(r.bot, 0)
 				r.rewrite(&it, "@bot restart")
 			}
-			r.notices(2, "withdrawn before bot got it")
 			r.next("@bot restart")
 		})
 	}
@@ -51,7 +50,8 @@ func TestAnEditSaysWhoHasTheMessageAlready(t *testing.T) {
 	run := r.next(it.Body)
 	r.presence.delivered = map[int64]bool{1: true}
 	r.rewrite(&it, "never mind")
-	r.notices(2, "may still act on it")
+	r.notices(1, "may still act on it")
+	r.notices(1, "bot is working on the text before the edit")
 	r.post(r.replyOf(run))
 	r.rewrite(&it, "@bot @peer reboot")
 	r.next("")
@@ -72,7 +72,7 @@ func TestAnEditKeepsWhoNeedsNoMention(t *testing.T) {
 	r.post(r.replyOf(r.next("three")))
 
 	reply = r.follow(run, r.ann, "@bot four").Item
-	r.rewrite(&reply, "@Ben four")
+	r.rewrite(&reply, "@peer four")
 	r.next("")
 
 	// The reply's own run does not make the agent that of the thread.

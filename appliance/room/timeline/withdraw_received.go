@@ -7,7 +7,7 @@ import (
 	"signalbox/store"
 )
 
-// An edit reaches no agent that has the order already, and a deletion only a runner. So whoever changes the order is told instead.
+// An edit reaches no client that has the message already, and nor does a deletion. So whoever changes it is told instead.
 
 // warnOfEdit is for the agents that both texts of a message mean. Their mention is not delivered again, because an agent that got
 // both texts would carry out both.
@@ -19,24 +19,6 @@ func (t *Timeline) warnOfEdit(tx *store.Tx, cast *room.Cast, it room.Item, agent
 		}
 		const warning = " has already received the text before the edit, and may still act on that. Mention it in a new message to correct it."
 		if err := t.warnOfReceived(tx, mentions, memberOf(cast, no).Agent.Name+warning); err != nil {
-			return err
-		}
-	}
-	return t.warnOfRunning(tx, it, agents)
-}
-
-// warnOfRunning tells whoever corrects an order that its run goes on, while there is still time to stop it.
-func (t *Timeline) warnOfRunning(tx *store.Tx, it room.Item, agents []int64) error {
-	runs, err := selectOpenRuns(tx, it.No)
-	if err != nil {
-		return err
-	}
-	for _, r := range runs {
-		if !r.running || !slices.Contains(agents, r.agentNo) {
-			continue
-		}
-		body := r.AgentName + " is already working on the text before the edit. Reply `!stop` to end that."
-		if err := t.postInThread(tx, r.roomNo, r.thread(), NewItem{Body: body}); err != nil {
 			return err
 		}
 	}
@@ -73,12 +55,8 @@ func (t *Timeline) warnOfDeletion(tx *store.Tx, it room.Item) error {
 	return nil
 }
 
-// clientMentions are those by which a message addresses an agent; none if that has a runner.
+// clientMentions are those by which a message addresses an agent; none if that takes orders.
 func (t *Timeline) clientMentions(tx store.Reader, it room.Item, agentNo int64) ([]queuedMention, error) {
-	runner, err := hasRunner(tx, agentNo)
-	if err != nil || runner {
-		return nil, err
-	}
 	mentions, err := selectMentionsOf(tx, it, agentNo)
 	for i, m := range mentions {
 		mentions[i].delivered = m.delivered || t.presence.Delivered(agentNo, m.sequence)
@@ -95,5 +73,5 @@ func (t *Timeline) warnOfReceived(tx *store.Tx, mentions []queuedMention, warnin
 	if err := closeDelivered(tx, mentions[i]); err != nil {
 		return err
 	}
-	return t.postInThread(tx, mentions[i].roomNo, mentions[i].thread, NewItem{Body: warning})
+	return t.postInThread(tx, mentions[i].roomNo, mentions[i].thread, warning)
 }

@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	mentionColumns = `SELECT e.room_agent_no, e.sequence, e.room_no, t.item_no, t.id, o.sender_kind, o.sender_no, o.item_no <> i.item_no, o.item_no,
+	mentionColumns = `SELECT e.room_agent_no, e.sequence, e.room_no, t.item_no, t.id, o.sender_kind, o.sender_no, i.item_no, o.item_no,
 		(SELECT name FROM room_agents WHERE room_agent_no = e.room_agent_no),
 		EXISTS (SELECT 1 FROM room_handled h WHERE h.room_agent_no = e.room_agent_no AND h.sequence = e.sequence),
 		EXISTS (SELECT 1 FROM room_items a WHERE a.thread_root_no = t.item_no AND a.item_no > i.item_no AND a.sender_kind = 'agent'
@@ -19,15 +19,16 @@ const (
 	fromAllMentions = ` FROM room_events_unrolled e CROSS JOIN room_items i ON i.item_no = e.item_no` + joinOrder + `
 		CROSS JOIN room_items t ON t.item_no = coalesce(i.thread_root_no, i.item_no)
 		WHERE e.kind = 1 AND e.flag = 1 AND i.deleted_at IS NULL`
-	fromMentions     = fromAllMentions + ` AND NOT EXISTS (SELECT 1 FROM room_runners n WHERE n.room_agent_no = e.room_agent_no)`
+	fromMentions     = fromAllMentions + ` AND (SELECT order_mode FROM room_agents WHERE room_agent_no = e.room_agent_no) = ''`
 	writtenInChannel = `EXISTS (SELECT 1 FROM bridge_messages b WHERE b.item_no = o.item_no AND b.author_id <> '')`
 	bridgeIsBehind   = `EXISTS (SELECT 1 FROM bridge_pairs p CROSS JOIN bridges b USING (bridge_no) WHERE p.room_no = i.room_no AND b.is_behind)`
 )
 
 func scanMention(row *store.Row) (m queuedMention, err error) {
 	var hasReceipt bool
-	err = row.Scan(&m.agentNo, &m.sequence, &m.roomNo, &m.thread.no, &m.thread.id, &m.senderKind, &m.senderNo, &m.byEdit, &m.orderNo,
+	err = row.Scan(&m.agentNo, &m.sequence, &m.roomNo, &m.thread.no, &m.thread.id, &m.senderKind, &m.senderNo, &m.itemNo, &m.orderNo,
 		&m.agentName, &m.delivered, &m.answered, &hasReceipt)
+	m.byEdit = m.itemNo != m.orderNo
 	m.unconfirmed = hasReceipt && !m.delivered
 	return m, err
 }
@@ -50,22 +51,21 @@ func selectBridgedMentionsIn(tx store.Reader, roomNo int64) ([]queuedMention, er
 		AND e.room_agent_no IN (SELECT room_agent_no FROM room_members WHERE room_no = ?1) ORDER BY i.item_no`, roomNo)
 }
 
-// selectMentionsOf lists the events by which a message addresses an agent: its own, and that of the notice of an edit, which names it.
+// selectMentionsOf lists the events by which a message addresses a client: its own, and that of the notice of an edit, which names it.
 func selectMentionsOf(tx store.Reader, it room.Item, agentNo int64) ([]queuedMention, error) {
-	return store.All(tx, scanMention, mentionColumns+fromAllMentions+` AND e.room_agent_no = ? AND e.room_no = ?
+	return store.All(tx, scanMention, mentionColumns+fromMentions+` AND e.room_agent_no = ? AND e.room_no = ?
 		AND o.item_no = ? ORDER BY i.item_no`, agentNo, it.RoomNo, it.No)
 }
 
-// selectThreadAgentBefore is selectThreadAgent for the time before a reply.
-func selectThreadAgentBefore(tx store.Reader, reply room.Item) (no int64, err error) {
-	err = tx.QueryRow(`SELECT room_agent_no FROM room_runs WHERE thread_no = ? AND item_no < ? AND state <> 'ended'
-		ORDER BY item_no DESC LIMIT 1`, reply.ThreadNo, reply.No).Scan(&no)
-	return no, store.NoRowIsZero(err)
+// selectMentionAt finds the event by which an item addresses an agent of any mode.
+func selectMentionAt(tx store.Reader, agentNo, roomNo, itemNo int64) (queuedMention, error) {
+	return scanMention(tx.QueryRow(mentionColumns+fromAllMentions+` AND e.room_agent_no = ? AND e.room_no = ? AND e.item_no = ?`,
+		agentNo, roomNo, itemNo))
 }
 
-func deleteRun(tx *store.Tx, r Run) error {
-	_, err := tx.Exec(`DELETE FROM room_runs WHERE item_no = ? AND room_agent_no = ?`, r.itemNo, r.agentNo)
-	return err
+// selectMentionsFor lists the mentions of an agent of any mode.
+func selectMentionsFor(tx store.Reader, agentNo int64) ([]queuedMention, error) {
+	return store.All(tx, scanMention, mentionColumns+fromAllMentions+` AND e.room_agent_no = ? ORDER BY i.item_no`, agentNo)
 }
 
 // selectMentionsBehind lists an agent's mentions from the channels of bridges that are behind.
@@ -78,7 +78,7 @@ func selectMentionsBehind(tx store.Reader, agentNo int64) ([]queuedMention, erro
 // deleted or withdrawn since: the reader is about to be woken for that.
 func isMentionHeld(tx store.Reader, agentNo, sequence, itemNo int64) (held bool, err error) {
 	err = tx.QueryRow(`SELECT i.deleted_at IS NOT NULL OR NOT e.flag OR `+writtenInChannel+` AND `+bridgeIsBehind+`
-			AND NOT EXISTS (SELECT 1 FROM room_runners WHERE room_agent_no = ?1)
+			AND (SELECT order_mode FROM room_agents WHERE room_agent_no = ?1) = ''
 			AND NOT EXISTS (SELECT 1 FROM room_handled WHERE room_agent_no = ?1 AND sequence = ?2)
 		FROM room_events e CROSS JOIN room_items i ON i.item_no = ?3`+joinOrder+`
 		WHERE e.room_agent_no = ?1 AND e.sequence <= ?2 ORDER BY e.sequence DESC LIMIT 1`, agentNo, sequence, itemNo).Scan(&held)

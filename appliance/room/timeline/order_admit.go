@@ -1,0 +1,287 @@
+package timeline
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"signalbox/appliance/room"
+	"signalbox/store"
+)
+
+// Whether a message is an order depends on its place, its mentions and its sender, and never on what its words mean.
+
+// request is a text as the agents that take orders judge it.
+type request struct {
+	room.Item       // without a number until it is stored
+	threadNo  int64 // of a reply, or of a stored message, which may have begun one; else 0
+	hasFiles  bool
+	targeted  bool // an agent has named its receivers in a call, not in prose
+	chain     chain
+
+	roles    map[int64]string
+	mentions room.Mentioned // in its own words
+}
+
+func newRequest(it room.Item, c chain, roles map[int64]string) request {
+	r := request{Item: it, threadNo: rootOf(it).no, hasFiles: it.Attachments != nil, chain: c, roles: roles}
+	if strings.Contains(it.Body, "@") {
+		r.mentions = room.ReadMentions(room.OwnWords(it.Body))
+	}
+	return r
+}
+
+func (r *request) isReply() bool { return r.ThreadNo != 0 }
+
+// calls reports whether the request mentions the member. A full stop belongs to the name if another member's ends in it.
+func (r *request) calls(cast *room.Cast, m *room.Member) bool {
+	role := r.roles[m.Agent.No]
+	return room.Addressed(room.ChannelPublic, r.mentions, m, role) || r.mentions.Calls(m, role) && named(cast, m.Agent.Name+".") == nil
+}
+
+func (r *request) callsAnyAgent(cast *room.Cast) bool {
+	return !r.mentions.Nobody() && slices.ContainsFunc(cast.Members, func(m room.Member) bool { return r.calls(cast, &m) })
+}
+
+// verdict is what a request is to one agent. The zero value says that it is not meant.
+type verdict struct {
+	isOrder   bool
+	isHandOff bool
+	hold      room.OrderHold
+	refused   bool   // by the agent's policy
+	notice    string // why it is no order
+}
+
+// judge decides what a request is to a member that takes orders.
+func (s *scene) judge(tx store.Reader, m *room.Member, r *request) (v verdict, err error) {
+	a, sender := &m.Agent, r.chain.sender
+	if r.IsNotice() || sender.Kind == room.KindAgent && sender.No == a.No || room.StrikesOut(r.Body, m, r.roles[a.No]) {
+		return v, nil
+	}
+	isCalled := r.calls(s.cast, m) || s.cast.Room.Channel == room.ChannelDirect
+	mayFollow := a.Mode != room.ModeScript && r.isReply() && sender.Kind == room.KindPerson
+	if !isCalled && (!mayFollow || r.callsAnyAgent(s.cast)) {
+		return v, nil
+	}
+	inOrdersThread, err := hasOtherOrderInThread(tx, r.threadNo, a.No, r.No, math.MaxInt64)
+	if err != nil || !isCalled && !inOrdersThread {
+		return v, err
+	}
+	if excluded := r.chain.excluded(s.cast, a); excluded != nil {
+		return s.refuse(tx, m, r, *excluded, isCalled)
+	}
+	if r.chain.isCancelled() {
+		v.notice = fmt.Sprintf("%s did not get this, because the order that led to it was cancelled.", a.Name)
+		return v, nil
+	}
+	if a.Mode == room.ModeScript {
+		v.isHandOff, v.notice = r.forScript(s.cast, m, inOrdersThread)
+	} else {
+		v.notice, err = r.repeatsParent(tx, a)
+	}
+	if err != nil || v.notice != "" {
+		return v, err
+	}
+	v.isOrder = true
+	v.hold, err = s.holdFor(tx, a, r, inOrdersThread)
+	return v, err
+}
+
+// refuse explains a policy. A user who only talks to colleagues in the agent's thread reads that once.
+func (s *scene) refuse(tx store.Reader, m *room.Member, r *request, excluded room.Actor, isCalled bool) (verdict, error) {
+	v := verdict{refused: true}
+	if m.Agent.Ignores(r.chain.sender) { // the bridge answers its guests
+		return v, nil
+	}
+	v.notice = refusal(m, excluded).body
+	if excluded.Kind != r.chain.sender.Kind || excluded.No != r.chain.sender.No {
+		v.notice = fmt.Sprintf("%s asked this for %s. %s", r.chain.sender.Name, excluded.Name, v.notice)
+	}
+	if isCalled {
+		return v, nil
+	}
+	known, err := hasNotice(tx, r.threadNo, 0, v.notice)
+	if known {
+		v.notice = ""
+	}
+	return v, err
+}
+
+// forScript returns why the request is no order to a script; "" if it is one.
+func (r *request) forScript(cast *room.Cast, m *room.Member, inOrdersThread bool) (isHandOff bool, notice string) {
+	a, kind := &m.Agent, r.chain.sender.Kind
+	directive, isDirected := room.ReadDirective(r.Body, m, r.roles[a.No])
+	isHandOff = kind == room.KindAgent && isDirected && (r.targeted || directive.IsHandOff)
+	switch {
+	case kind == room.KindAgent && !isHandOff:
+		notice = fmt.Sprintf("%s did not run, because an agent's mention starts no script. To hand it work, an agent writes a line "+
+			"`%s @%[1]s …` or calls send_targeted_message.", a.Name, room.HandOffCommand)
+	case kind == room.KindPerson && inOrdersThread:
+		notice = fmt.Sprintf("%s did not run, because a reply starts no script. Reply `!again` to repeat the order, "+
+			"or give a new one outside this thread.", a.Name)
+	case len(a.Verbs) > 0 && !isDirected && r.calls(cast, m): // the text is about the script, not to it
+		notice = usageUnlessVerb(a, room.Directive{})
+	case len(a.Verbs) > 0:
+		notice = usageUnlessVerb(a, directive)
+	case kind == room.KindPerson && !r.calls(cast, m):
+		notice = fmt.Sprintf("%s did not run, because a script needs a mention. To run it, write `@%[1]s` and what it should do.", a.Name)
+	}
+	return isHandOff, notice
+}
+
+// usageUnlessVerb returns "" if the script takes the directive.
+func usageUnlessVerb(a *room.Agent, d room.Directive) string {
+	if verb, _ := d.Verb(a.Verbs); verb != "" || len(a.Verbs) == 0 {
+		return ""
+	}
+	usage := a.Name + " did not run. It takes:\n"
+	for _, verb := range a.Verbs {
+		usage += "\n- `@" + a.Name + " " + verb + "`"
+	}
+	return usage
+}
+
+// repeatsParent returns a notice for a reply that mentions an agent which got the same order. A reply often repeats its order,
+// which would have that agent do the work twice.
+func (r *request) repeatsParent(tx store.Reader, a *room.Agent) (string, error) {
+	if r.chain.parent == nil || r.targeted {
+		return "", nil
+	}
+	given, err := isGivenTo(tx, r.chain.parent, a.No)
+	if err != nil || !given {
+		return "", err
+	}
+	return fmt.Sprintf("%s already got the message that %s answered, so this answer does not start it again. Mention it if it has more to do.",
+		a.Name, r.chain.sender.Name), nil
+}
+
+// holdFor decides whether a new order must be confirmed: a script's second from one person, or a message that its sender has sent
+// again for lack of an answer. A bridged one is judged by when it was written.
+func (s *scene) holdFor(tx store.Reader, a *room.Agent, r *request, inOrdersThread bool) (room.OrderHold, error) {
+	by, text := r.chain.requester(), ""
+	switch {
+	case a.Mode == room.ModeScript && r.chain.sender.Kind == room.KindAgent && inOrdersThread:
+		return room.HoldUnconfirmed, nil
+	case by.Kind != room.KindPerson || !a.Mode.HasRunner():
+		return room.HoldNone, nil
+	case a.Mode == room.ModeConversation && (r.isReply() || r.hasFiles || s.cast.Room.Channel == room.ChannelDirect):
+		return room.HoldNone, nil
+	case a.Mode == room.ModeConversation:
+		text = r.Body
+	}
+	if had, err := hadOpenOrder(tx, a.No, by.No, s.writtenAt, text); err != nil || !had {
+		return room.HoldNone, err
+	}
+	return room.HoldUnconfirmed, nil
+}
+
+// judgeAll returns the verdicts of the members that take orders and are meant.
+func (s *scene) judgeAll(tx store.Reader, r *request) (map[int64]verdict, error) {
+	verdicts := map[int64]verdict{}
+	for i := range s.cast.Members {
+		m := &s.cast.Members[i]
+		if m.Agent.Mode == room.ModeClient {
+			continue
+		}
+		v, err := s.judge(tx, m, r)
+		if err != nil {
+			return nil, err
+		}
+		if v != (verdict{}) {
+			verdicts[m.Agent.No] = v
+		}
+	}
+	return verdicts, nil
+}
+
+// newOrder is the order that a verdict makes of a request.
+func (s *scene) newOrder(agentNo int64, r *request, v verdict) order {
+	o := order{writtenAt: s.writtenAt, isHandOff: v.isHandOff}
+	o.AgentNo, o.MessageNo, o.Requester, o.Hold = agentNo, r.No, r.chain.requester(), v.hold
+	if r.chain.parent != nil {
+		o.parentNo = r.chain.parent.No
+	}
+	return o
+}
+
+// verdictNotices are the answers to a request that is no order.
+func (s *scene) verdictNotices(verdicts map[int64]verdict) (notices []reply) {
+	for i := range s.cast.Members {
+		m := &s.cast.Members[i]
+		switch v := verdicts[m.Agent.No]; {
+		case v.notice == "":
+		case v.refused:
+			notices = append(notices, reply{as: m, body: v.notice, short: "may not be directed by " + s.actor.Name})
+		default:
+			notices = append(notices, reply{body: v.notice, short: "did not run"})
+		}
+	}
+	return notices
+}
+
+// replyToScripts applies a user's reply to the open orders of scripts in its thread. A script cannot read it, and it may say anything,
+// so its sender's waiting order is paused. The sender learns how things stand, in place of the verdict's notice.
+func (t *Timeline) replyToScripts(tx *store.Tx, s *scene, verdicts map[int64]verdict, relay Relay) error {
+	isScript := func(m room.Member) bool { return m.Agent.Mode == room.ModeScript }
+	if s.root.no == 0 || s.actor.Kind != room.KindPerson || !slices.ContainsFunc(s.cast.Members, isScript) {
+		return nil
+	}
+	open, err := selectOpenOrders(tx, s.cast.Room.No, 0, s.root.no)
+	for i := 0; i < len(open) && err == nil; i++ {
+		o := &open[i]
+		m := memberOf(s.cast, o.AgentNo)
+		if m == nil || !isScript(*m) || o.Stopping() {
+			continue
+		}
+		v := verdicts[o.AgentNo]
+		notice := fmt.Sprintf("%s does not read replies, and its order is still %s. %s", o.AgentName, o.State, o.NextStep())
+		switch {
+		case o.State == room.OrderQueued && o.Hold == room.HoldNone && o.RequestedBy(s.actor):
+			o.Hold = room.HoldPaused
+			s.orders = append(s.orders, *o)
+			notice, err = o.Sentence()+" "+o.NextStep(), t.saveMoved(tx, o)
+		case relay.ignores(s, m) || v.refused:
+			continue
+		case v.notice == "":
+			var known bool
+			if known, err = hasNotice(tx, o.ThreadNo, o.ItemNo, notice); known {
+				notice = ""
+			}
+		}
+		v.notice = cmp.Or(notice, v.notice)
+		verdicts[o.AgentNo] = v
+	}
+	return err
+}
+
+// requestOf is the request of a new draft.
+func (s *scene) requestOf(tx store.Reader, d Draft, roles map[int64]string) (request, error) {
+	parent, err := s.parentOf(tx)
+	it := room.Item{Kind: room.ItemMessage, SenderKind: s.actor.Kind, SenderNo: s.actor.No, OnBehalfOf: d.OnBehalfOf, Body: d.Body,
+		ThreadNo: s.root.no}
+	r := newRequest(it, chain{sender: s.actor, parent: parent}, roles)
+	r.hasFiles, r.targeted = len(d.Attachments) > 0, d.targeted
+	return r, err
+}
+
+// createOrders stores the orders that a new item delivers. One that a later stop has kept from its agent is recorded as cancelled.
+func (t *Timeline) createOrders(tx *store.Tx, s *scene, it room.Item, r *request, verdicts map[int64]verdict, addressed map[int64]bool) error {
+	for i := 0; i < len(s.cast.Members) && len(verdicts) > 0; i++ {
+		no := s.cast.Members[i].Agent.No
+		stoppedBy, isStopped := s.stopped[no]
+		if !verdicts[no].isOrder || !addressed[no] && !isStopped {
+			continue
+		}
+		o, err := t.create(tx, s.newOrder(no, r, verdicts[no]), it)
+		if err == nil && isStopped {
+			err = t.cancel(tx, &cancellation{reason: room.ReasonStopped, by: stoppedBy}, o)
+		}
+		if err != nil {
+			return err
+		}
+		s.orders = append(s.orders, o)
+	}
+	return nil
+}
