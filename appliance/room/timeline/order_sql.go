@@ -11,7 +11,7 @@ import (
 
 const (
 	orderColumns = `SELECT u.order_no, u.id, (SELECT id FROM room_orders WHERE order_no = u.parent_no), coalesce(u.parent_no, 0),
-		u.requester_kind, u.requester_no, u.requester_id, u.requester_name, u.requester_no < 0 OR p.role IS 'guest', p.disabled_at IS NOT NULL,
+		u.requester_kind, u.requester_no, u.requester_id, u.requester_name, u.requester_no < 0 OR p.guest IS 1, p.disabled_at IS NOT NULL,
 		coalesce(iif(u.requester_kind = 'agent', (SELECT owner_no FROM room_agents WHERE room_agent_no = u.requester_no), p.person_no), 0),
 		u.room_agent_no, a.id, a.name, a.order_mode, u.room_no, u.message_no, u.thread_no, m.id, t.id, u.item_no,
 		u.state, u.hold, u.reason, u.stopped_by, u.exit_status, u.progress, coalesce(u.run_no, u.order_no),
@@ -174,6 +174,6 @@ func hasRequesterReplied(tx store.Reader, o *order) (has bool, err error) {
 }
 
 func isGuest(tx store.Reader, personNo int64) (guest bool, err error) {
-	err = tx.QueryRow(`SELECT ?1 < 0 OR EXISTS (SELECT 1 FROM people WHERE person_no = ?1 AND role = 'guest')`, personNo).Scan(&guest)
+	err = tx.QueryRow(`SELECT ?1 < 0 OR EXISTS (SELECT 1 FROM people WHERE person_no = ?1 AND guest)`, personNo).Scan(&guest)
 	return guest, err
 }
