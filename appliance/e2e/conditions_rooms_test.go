@@ -140,6 +140,7 @@ func deadRunner(r *conditionRig) func() {
 
 func mentionDeadRunner(r *conditionRig, agent string, rooms ...string) (poll func()) {
 	bot := r.RoomAgent(agent)
+	r.calling("PATCH", "/room-agents/"+bot.AgentID.String(), map[string]bool{"watched": false})() // or it is reported as offline instead
 	poll = func() {
 		body := testkit.Must(json.Marshal(room.RunPoll{TokenHash: secret.RoomKeyHash(uuid.NewString()), MaxTurns: 1, MaxAgeSeconds: 3600}))
 		request(r.t, r.Server, "POST", "/agents/"+bot.AgentID.String()+"/runs/poll", string(body), "Authorization", "Bearer "+bot.Token.Reveal())
@@ -264,8 +265,6 @@ func TestADeadRunnerInTwoRoomsIsOneMessage(t *testing.T) {
 	r := &conditionRig{t: t, row: condition.RoomAgentDeaf}
 	r.start()
 	mentionDeadRunner(r, "bot", "ops", "dev")
-	bot := uuid.MustParse(r.Text(`SELECT hex(id) FROM room_agents WHERE name = 'bot'`))
-	r.calling("PATCH", "/room-agents/"+bot.String(), map[string]bool{"watched": false})()
 	const opening = "opened agent bot is not listening in ops: 1 message waits; agent bot is not listening in dev: 1 message waits"
 	r.wantTitles(opening)
 	for _, name := range []string{"ops", "dev"} {

@@ -92,7 +92,14 @@ func CheckVerbs(field string, usages []string) error {
 
 // Calls reports whether the member is mentioned. Unlike in the protocol (rooms D.8), the mention may end a sentence.
 func (m Mentioned) Calls(member *Member, role string) bool {
-	return slices.ContainsFunc([]string{"", ".", "..."}, func(end string) bool {
-		return m.Name(member.Agent.Name+end) || member.Alias != "" && m.Alias(member.Alias+end) || role != "" && m.Name(role+end)
-	})
+	return slices.ContainsFunc(InSentence(member.Agent.Name), m.Name) || slices.ContainsFunc(InSentence(member.Alias), m.Alias) ||
+		slices.ContainsFunc(InSentence(role), m.Name)
+}
+
+// InSentence returns the spellings of a name that Calls accepts.
+func InSentence(name string) []string {
+	if name == "" {
+		return nil
+	}
+	return []string{name, name + ".", name + "..."}
 }

@@ -65,6 +65,7 @@ var pageCommands = []pageCommand{
 	{words: "notifications show", prints: `channel: +\S`},
 	{words: "apikeys list", prints: `PREFIX`},
 	{words: "rooms explain", prints: `-bot`},
+	{words: "rooms orders"},
 	{words: "rooms tail"}, // of an empty, archived room: it has to end
 	{words: "commands explain", prints: `issued`},
 	{words: "fires explain", prints: `nightly-report|sync-stock`},

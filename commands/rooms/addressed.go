@@ -9,7 +9,7 @@ import (
 
 // adviseAddressed says on stderr that a message addresses no agent, and which of its mentions reach nobody.
 func adviseAddressed(ctx context.Context, o *cli.Options, s speaker, p shape.Posted) {
-	if p.Item.Kind == "message" && len(p.Statuses) == 0 && len(p.Answers) == 0 {
+	if p.Item.Kind == "message" && len(p.Statuses)+len(p.Answers)+len(p.Orders) == 0 {
 		o.Out.Say("it addresses no agent")
 	}
 	adviseUnreached(ctx, o, s, p.Item)

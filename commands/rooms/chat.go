@@ -305,6 +305,9 @@ func sayUntilSure(ctx context.Context, o *cli.Options, sp speaker, line string) 
 	for try := 1; ; try++ {
 		p, err := sp.say(ctx, line, "", id)
 		if err == nil {
+			for i := range p.V.Orders {
+				o.Out.Say("%s", orderLine(&p.V.Orders[i]))
+			}
 			adviseUnreached(ctx, o, sp, p.V.Item)
 			return p.V.Item.Position, nil
 		}

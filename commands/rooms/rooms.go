@@ -30,7 +30,7 @@ rooms say --as EMAIL posts as another user.`,
 		newRoomsInviteCommand(opts), newRoomsRemoveCommand(opts), newRoomsArchiveCommand(opts), newRoomsUnarchiveCommand(opts),
 		newRoomsDeleteCommand(opts), newRoomsPolicyCommand(opts), newRoomsRolesCommand(opts), newRoomsLinksCommand(opts),
 		newRoomsSayCommand(opts), newRoomsTailCommand(opts), newRoomsChatCommand(opts), newRoomsExplainCommand(opts))
-	cmd.AddCommand(newRoomsExportCommand(opts))
+	cmd.AddCommand(newRoomsExportCommand(opts), newRoomsOrdersCommand(opts), newRoomsCancelCommand(opts))
 	cmd.AddCommand(newRoomsSearchCommand(opts), newRoomsEditMessageCommand(opts), newRoomsDeleteMessageCommand(opts))
 	return cmd
 }

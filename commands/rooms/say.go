@@ -150,6 +150,9 @@ func showPosted(o *cli.Options, room string, p shape.Posted) {
 	for _, s := range p.Statuses {
 		o.Out.Text("addressed %s: %s", cli.OneLine(s.Name), heardText(s))
 	}
+	for i := range p.Orders {
+		o.Out.Text("%s", orderLine(&p.Orders[i]))
+	}
 	for i := range p.Answers {
 		o.Out.Text("%s", itemLine(o, &p.Answers[i]))
 	}

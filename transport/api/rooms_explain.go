@@ -29,7 +29,10 @@ func (a *API) getItem(c *call) (out shape.Item, err error) {
 	if err != nil {
 		return out, err
 	}
-	return showItem(r.ID, &item), nil
+	orders, err := a.ordersOf(ctx, by, r.No, item)
+	out = showItem(r.ID, &item)
+	out.Orders = orders[item.No]
+	return out, err
 }
 
 func (a *API) explainItem(c *call, q shape.ExplainMessageQuery) (out shape.ItemExplanation, err error) {

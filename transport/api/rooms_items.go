@@ -69,8 +69,13 @@ func (a *API) listItems(c *call, query deferred[shape.MessagesQuery]) (out shape
 	if err != nil {
 		return out, err
 	}
+	orders, err := a.ordersOf(ctx, by, r.No, slices.Concat(p.Items, p.Revised)...)
+	if err != nil {
+		return out, err
+	}
 	show := func(i *room.Item) shape.Item {
 		out := showItem(r.ID, i)
+		out.Orders = orders[i.No]
 		out.Proposal = a.showProposal(c, proposals[i.ID])
 		if i.SenderKind == room.KindPerson && i.SenderNo == by.No {
 			out.RequestID = i.RequestID
@@ -116,6 +121,14 @@ func (a *API) say(c *call, in shape.NewMessage) (out shape.Posted, err error) {
 	}
 	show := func(i *room.Item) shape.Item { return showItem(id, i) }
 	out = shape.Posted{Item: show(&p.Item), Repeated: p.Repeated, Statuses: []shape.AddressedAgent{}, Answers: each(p.Answers, show)}
+	for _, changed := range p.Orders {
+		o, err := a.Rooms.Timeline.Order(ctx, by, changed.RoomNo, changed.ID)
+		if err != nil { // the post is stored: its answer must not fail for this
+			a.logTrouble(c.Request, err, "cannot read the order of a message")
+			o = timeline.Order{Order: changed}
+		}
+		out.Orders = append(out.Orders, showOrder(&o))
+	}
 	for no, s := range p.Statuses {
 		ag, err := a.Rooms.Identity.AgentByNo(ctx, no)
 		switch {
@@ -248,17 +261,24 @@ func (a *API) roomOfItem(ctx context.Context, by room.Actor, itemID uuid.UUID) (
 	if err != nil {
 		return item, room.Room{}, err
 	}
+	missing := fault.New(fault.NotFound, "message not found: its room was deleted")
+	if !seesAllRooms(by) { // word for word as for an id that names nothing
+		missing = fault.New(fault.NotFound, "message %s does not exist", itemID)
+	}
+	r, err := a.readableRoom(ctx, by, item.RoomNo, missing)
+	return item, r, err
+}
+
+// readableRoom finds a room whose messages the actor may read. For one that they may not know of, it returns missing.
+func (a *API) readableRoom(ctx context.Context, by room.Actor, roomNo int64, missing error) (room.Room, error) {
 	rooms, err := a.Rooms.Directory.Rooms(ctx, by, allRooms)
 	if err != nil {
-		return item, room.Room{}, err
+		return room.Room{}, err
 	}
 	for i := range rooms {
-		if rooms[i].No == item.RoomNo {
-			return item, rooms[i], a.mayHear(ctx, by, rooms[i])
+		if rooms[i].No == roomNo {
+			return rooms[i], a.mayHear(ctx, by, rooms[i])
 		}
 	}
-	if !seesAllRooms(by) { // word for word as for an id that names nothing
-		return item, room.Room{}, fault.New(fault.NotFound, "message %s does not exist", itemID)
-	}
-	return item, room.Room{}, fault.New(fault.NotFound, "message not found: its room was deleted")
+	return room.Room{}, missing
 }

@@ -88,6 +88,18 @@ func saidRoutes() []route {
 		route{at: "GET /rooms/{id:uuid}/messages/stream", id: "streamMessages",
 			op:    withQuery[shape.MessageStreamQuery, written[none]]((*API).streamItems),
 			forms: []content{asStream(shape.ItemRecord{}, shape.GapRecord{})}, about: "Stream a room's messages."},
+		route{at: "GET /rooms/{id:uuid}/orders", id: "listOrders", op: noInput[[]shape.OrderDetail]((*API).listOrders),
+			about: "List a room's queued and running orders, oldest first. Orders that have ended are shown on their messages."},
+		route{at: "GET /room-orders/{id:uuid}", id: "getOrder", op: noInput[shape.OrderDetail]((*API).getOrder),
+			about: "Get an order."},
+		route{at: "POST /room-orders/{id:uuid}/cancel", id: "cancelOrder", op: noInput[shape.OrderDetail]((*API).cancelOrder),
+			about: "Cancel an order and those that it has handed on. Idempotent. A running one has `stopping` until its runner confirms. " +
+				"403 unless the caller requested it, may address the agent, owns it or is an admin."},
+		route{at: "POST /room-orders/{id:uuid}/resume", id: "resumeOrder", op: noInput[shape.OrderDetail]((*API).resumeOrder),
+			about: "Let a paused order go on, or confirm one. Idempotent. 403 unless the caller requested it; 409 if it has ended."},
+		route{at: "POST /room-orders/{id:uuid}/repeat", id: "repeatOrder", op: noInput[shape.OrderDetail]((*API).repeatOrder),
+			about: "Run an order again. Returns a new order of the caller's for the same message. 403 unless the caller may address " +
+				"the agent; 409 while the message has an open order for it."},
 		route{at: "GET /rooms/{id:uuid}/runs", id: "listRoomRuns", op: noInput[[]shape.RoomRun]((*API).listRoomRuns),
 			about: "List the messages that agents' runners are working on, oldest first."},
 		route{at: "POST /rooms/{id:uuid}/runs/{run:uuid}/stop", id: "stopRoomRun", op: noInput[none]((*API).stopRoomRun),

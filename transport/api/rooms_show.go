@@ -89,7 +89,7 @@ func openCommand(reader room.Actor, g *room.Agent) *string {
 func showHearing(reader room.Actor, h explain.Hearing) shape.Hearing {
 	reasons, reactsTo := explain.Deaf(h, explain.Advice(!reader.Guest))
 	by := explain.Addressable(h.Agent)
-	return shape.Hearing{Addressable: by, ExceptGuests: h.Agent.Policy.ExceptsGuests(),
+	return shape.Hearing{Addressable: by, ExceptGuests: h.Agent.Policy.ExceptsGuests(), OrderMode: string(h.Agent.Mode),
 		OwnerOnly: by == explain.ByOwner, OpenCommand: openCommand(reader, h.Agent),
 		ReactsTo: reactsTo, Deaf: each(reasons, showReason), PolicyWarnings: h.Agent.Policy.Warnings()}
 }

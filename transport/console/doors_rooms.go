@@ -132,7 +132,7 @@ func (d *roomAgentSetup) writeLines() error {
 		run += " --ca-file signalbox-ca.pem"
 	}
 	d.Runner = "(umask 077; cat > " + file + ") <<'END'\n" + d.Switch + "END\n" + run + " --trusted -- echo Hello"
-	d.RunnerWithKey = run + " --env ANTHROPIC_API_KEY -- ./answer.sh"
+	d.RunnerWithKey = run + " --conversation --env ANTHROPIC_API_KEY -- ./answer.sh"
 	return err
 }
 

@@ -70,7 +70,7 @@ func editMessageForm(v *visit) (*form, error) {
 	}
 	f := &form{Title: "Edit message", Verb: "Save", Cancel: m.back, Text: m.warnings,
 		Fields: []field{{Name: "body", Label: "Text", Kind: "textarea", Value: m.Body,
-			Help: "The old text is erased. Adding a mention does not address an agent."}},
+			Help: "The old text is erased. An order that has not started gets the new text."}},
 		Do: func() (*page, error) {
 			return m.apply(v, http.MethodPatch, shape.MessagePatch{Body: v.lines("body")}, "Message edited.")
 		}}

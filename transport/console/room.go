@@ -20,7 +20,10 @@ func chatRoutes() []route {
 	return []route{
 		show("/rooms/{id}", roomPage),
 		show("/rooms/{id}/log", logPiece),
-		act("/rooms/{id}/runs/{run}/stop", stopRoomRun),
+		show("/rooms/{id}/orders", openOrdersPage),
+		act("/rooms/{id}/orders/{order}/cancel", changeOrder("cancel")),
+		act("/rooms/{id}/orders/{order}/resume", changeOrder("resume")),
+		dialog("/rooms/{id}/orders/{order}/repeat", repeatOrderForm),
 		act("/rooms/{id}/proposals/{proposal}/approve", decideProposal(true)),
 		act("/rooms/{id}/proposals/{proposal}/decline", decideProposal(false)),
 		show("/unread", func(v *visit) (*page, error) { return v.pass("/unread") }),
@@ -49,7 +52,7 @@ func (v *visit) room() (r shape.RoomDetail, err error) {
 type roomView struct {
 	shape.RoomDetail
 	Agents    []hearing
-	Runs      []roomRun
+	Orders    []shape.Order      // that are open
 	Others    []shape.UnreadRoom // the visitor's rooms
 	Add       []action           // ways to bring an agent in
 	Waiting   []shape.Thread     // other than the open one
@@ -85,10 +88,10 @@ func roomPage(v *visit) (*page, error) {
 	if v.mayInvite(r.RoomDetail) {
 		r.Add = []action{{Label: "Add", URL: v.roomURL("agents", "new"), Icon: "plus"}}
 	}
-	if r.Runs, err = v.roomRuns(); err != nil {
+	if err := v.getIfAllowed(v.roomAPI("orders"), &r.Orders); err != nil {
 		return nil, err
 	}
-	markWorking(r.Agents, r.Runs)
+	markWorking(r.Agents, r.Orders)
 	if r.Bridge != nil && v.may(http.MethodGet, "/bridges") {
 		b, err := v.bridge(r.Bridge.ID)
 		if err != nil && !fault.Is(err, fault.NotFound) {
@@ -105,7 +108,7 @@ func roomPage(v *visit) (*page, error) {
 		}
 	}
 	p := &page{View: "room", Data: r, Title: r.Name, State: roomState(r.Room), Live: true, Assets: []string{"room.js", "room.css"},
-		Lead:   cmp.Or(whoWorks(r.Runs), whoListens(r.Agents), "No agent is in this room."),
+		Lead:   cmp.Or(whoListens(r.Agents), "No agent is in this room."),
 		Crumbs: []link{{Label: "Rooms", URL: v.url("rooms")}}, CLI: v.roomCLI(r.RoomDetail)}
 	if r.ArchivedAt != nil {
 		p.Lead = "This room is archived. Nobody can post in it."

@@ -3,6 +3,7 @@ package console
 import (
 	"slices"
 
+	"signalbox/appliance/room"
 	"signalbox/appliance/room/explain"
 	"signalbox/transport/api/shape"
 )
@@ -18,10 +19,12 @@ type hearing struct {
 }
 
 // markWorking gives each agent one state. A runner takes runs whether or not its stream is connected, so a run outranks the stream.
-func markWorking(agents []hearing, runs []roomRun) {
+func markWorking(agents []hearing, orders []shape.Order) {
 	for i := range agents {
 		h := &agents[i]
-		h.Working = slices.ContainsFunc(runs, func(r roomRun) bool { return r.Agent.ID == h.ID })
+		h.Working = slices.ContainsFunc(orders, func(o shape.Order) bool {
+			return o.Agent.ID == h.ID && o.State == string(room.OrderRunning) && !o.Unreachable
+		})
 		if h.Working {
 			h.Reasons = slices.DeleteFunc(slices.Clone(h.Reasons), func(r shape.DeafReason) bool {
 				return r.Code != explain.DeafOwnerOnly && r.Code != explain.DeafPolicy && r.Code != explain.DeafSuspended
@@ -47,7 +50,7 @@ func (h hearing) State() string {
 
 // whoListens sums agents up in a sentence; "" for none.
 func whoListens(agents []hearing) string {
-	deaf := slices.DeleteFunc(slices.Clone(agents), func(h hearing) bool { return h.ReactsTo != explain.ByNobody })
+	deaf := slices.DeleteFunc(slices.Clone(agents), func(h hearing) bool { return h.Working || h.ReactsTo != explain.ByNobody })
 	switch {
 	case len(agents) == 0:
 		return ""
@@ -56,7 +59,7 @@ func whoListens(agents []hearing) string {
 	case len(deaf) > 1:
 		return number(len(deaf)) + " of " + count(len(agents), "agent") + " are not listening."
 	case len(agents) == 1:
-		return agents[0].Name + " is listening."
+		return agents[0].Name + " is " + agents[0].State() + "."
 	}
 	return "All " + count(len(agents), "agent") + " are listening."
 }

@@ -54,6 +54,7 @@ type roomMessage struct {
 	Partial  bool // Text is only the beginning
 	Files    []roomFile
 	Card     *proposalCard
+	Lines    []orderLine
 	Root     *shape.Thread // of a reply in a direct chat
 	Replies  *foldedThread
 	Own      bool
@@ -162,6 +163,9 @@ func (v *visit) roomLog(r shape.RoomDetail, q shape.MessagesQuery) (roomLog, err
 		}
 		if m.Card = v.proposalCard(item); m.Card != nil {
 			m.Folded, m.Partial = false, false
+		}
+		for _, o := range item.Orders {
+			m.Lines = append(m.Lines, v.orderLine(o))
 		}
 		if err := json.Unmarshal(item.Attachments, &m.Files); err != nil {
 			return log, err

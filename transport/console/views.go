@@ -75,7 +75,8 @@ func tone(state any) string {
 		"no worker", "removed", "deleted", "gone", "files missing", "wrong folder":
 		return "bad"
 	case "pending", "waiting", "buffered", "queued", "received", "retry", "paused", "deaf", "stale", "draining", "stalled", "not listening",
-		"behind", "no help", "single", "shared", "unverified", "unlisted", "needs consent", "suspended", "pinned", "to be undone":
+		"behind", "no help", "single", "shared", "unverified", "unlisted", "needs consent", "suspended", "pinned", "to be undone",
+		"needs confirmation", "cancelling":
 		return "waits"
 	case "started", "running", "working", "dispatched", "in progress", "sending", "starting", "probing", "sent to agent", "acting", "previewing", "due",
 		"downloading", "copying", "evicting", "restoring", "undoing":

@@ -36,9 +36,12 @@ func refusals(cast *room.Cast, refused []int64, sender room.Actor) []reply {
 }
 
 func refusal(m *room.Member, sender room.Actor) reply {
-	return reply{as: m, body: fmt.Sprintf("%s may not direct %s. The addressing policy of %s decides who may; "+
-		"its owner can change it in the room's Settings, or allow everybody with `signalbox roomagents policy %s --open`.",
-		sender.Name, m.Agent.Name, m.Agent.Name, m.Agent.Name), short: "may not be directed by " + sender.Name}
+	remedy := "change it in the room's Settings, or allow everybody except guests with `signalbox roomagents policy " + m.Agent.Name + " --open`"
+	if sender.Guest {
+		remedy = "allow a guest in the room's Settings, under \"Who may address it\""
+	}
+	return reply{as: m, body: fmt.Sprintf("%s may not direct %s. The addressing policy of %[2]s decides who may; its owner can %s.",
+		sender.Name, m.Agent.Name, remedy), short: "may not be directed by " + sender.Name}
 }
 
 // answer appends automatic answers in a thread.

@@ -14,6 +14,7 @@ import (
 type Order struct {
 	room.Order
 	MayCancel, MayResume, MayRepeat bool
+	Detail                          string // of its failure, for the agent's owner and admins; see LastFailure
 }
 
 // OrderByID finds an order for a caller that checks permissions itself.
@@ -95,7 +96,7 @@ func (t *Timeline) orders(ctx context.Context, by room.Actor, roomNo int64, list
 		for _, o := range orders {
 			if o.RoomNo == roomNo {
 				out = append(out, Order{Order: o, MayCancel: o.Open() && mayCancel(cast, by, &o), MayResume: mayResume(cast, by, &o),
-					MayRepeat: !o.Open() && o.Reason != room.ReasonDeleted && mayAddress(cast, by, o.AgentNo)})
+					MayRepeat: !o.Open() && o.Reason != room.ReasonDeleted && mayAddress(cast, by, o.AgentNo), Detail: t.failureDetail(cast, by, &o)})
 			}
 		}
 		return err
@@ -116,6 +117,16 @@ func (t *Timeline) Order(ctx context.Context, by room.Actor, roomNo int64, id uu
 		return Order{}, noOrder(id)
 	}
 	return orders[0], nil
+}
+
+// RoomOfOrder returns the number of an order's room, or 0 if there is no such order.
+func (t *Timeline) RoomOfOrder(ctx context.Context, id uuid.UUID) (roomNo int64, err error) {
+	err = t.store.View(ctx, func(tx store.Reader) error {
+		o, err := selectOrder(tx, id)
+		roomNo = o.RoomNo
+		return store.NoRowIsZero(err)
+	})
+	return roomNo, err
 }
 
 func noOrder(id uuid.UUID) error { return fault.New(fault.NotFound, "this room has no order %s", id) }

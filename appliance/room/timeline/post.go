@@ -6,6 +6,7 @@ import (
 	"crypto/subtle"
 	"encoding/json"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -244,7 +245,7 @@ func (t *Timeline) enter(tx store.Reader, d Draft) (scene, error) {
 		}
 	}
 	if s.cast.Room.ArchivedAt != nil {
-		return s, fault.New(fault.Conflict, "room %s is archived", d.RoomID)
+		return s, fault.New(fault.Conflict, "room %q is archived", s.cast.Room.Name)
 	}
 	if d.RefuseNew != nil {
 		return s, d.RefuseNew
@@ -282,8 +283,11 @@ func (t *Timeline) member(tx store.Reader, cast *room.Cast, a room.Actor) (room.
 			return a, err
 		}
 	}
-	return a, room.RefuseOutsider(tx, a, cast.Room.ID,
-		fault.New(fault.Forbidden, "%s is not a member of room %s", a.Name, cast.Room.ID))
+	name := strconv.Quote(cast.Room.Name)
+	if a.Kind == room.KindAgent { // a Switch client looks for the id in the text
+		name = cast.Room.ID.String()
+	}
+	return a, room.RefuseOutsider(tx, a, cast.Room.ID, fault.New(fault.Forbidden, "%s is not a member of room %s", a.Name, name))
 }
 
 func threadRoot(tx store.Reader, roomNo int64, threadID string) (thread, error) {

@@ -64,3 +64,12 @@ func (t *Timeline) LastFailure(agentID uuid.UUID, roomNo int64) (Failure, bool) 
 	failure, ok := t.failures.byRoom[roomNo][agentID]
 	return failure, ok
 }
+
+func (t *Timeline) failureDetail(cast *room.Cast, by room.Actor, o *room.Order) string {
+	failure, _ := t.LastFailure(o.AgentID, o.RoomNo)
+	m := memberOf(cast, o.AgentNo)
+	if failure.OrderID != o.ID || m == nil || by.PublicOnly || !by.Admin && m.Agent.OwnerNo != by.No {
+		return ""
+	}
+	return failure.Detail
+}

@@ -96,6 +96,7 @@ type Posted struct {
 	Repeated bool             `json:"repeated"`
 	Statuses []AddressedAgent `json:"statuses" doc:"Of the agents that the message addresses"`
 	Answers  []Item           `json:"answers" doc:"Automatic replies"`
+	Orders   []Order          `json:"orders,omitempty" doc:"The orders that the message has made or changed"`
 }
 
 // ItemRecord is one item of a stream.
@@ -114,8 +115,8 @@ type ItemPage struct {
 	Waiting []Thread `json:"waiting,omitempty" doc:"With folded: the threads of the room's pending proposals and of the caller's newest 100 or more unread messages"`
 	Epoch   string   `json:"epoch" doc:"Identifies the database; positions are valid within one epoch"`
 
-	Revision int64  `json:"revision" doc:"Counts the room's edits and deletions; pass it as revised_after"`
-	Revised  []Item `json:"revised,omitempty" doc:"Messages edited or deleted after revised_after, up to revision"`
+	Revision int64  `json:"revision" doc:"Counts the room's edits, deletions and changes of orders; pass it as revised_after"`
+	Revised  []Item `json:"revised,omitempty" doc:"Messages that have changed after revised_after, up to revision"`
 }
 
 // Thread is a message that has replies.
@@ -206,6 +207,7 @@ type DeafReason struct {
 
 // Hearing says whom an agent listens to, by its policy and as things stand.
 type Hearing struct {
+	OrderMode      string       `json:"order_mode,omitzero" limit:"enum=script|conversation|mcp" doc:"How it takes orders; absent for other clients"`
 	Addressable    string       `json:"addressable" doc:"everybody, owner or some"`
 	ExceptGuests   bool         `json:"except_guests,omitzero" doc:"Although addressable is everybody, a guest needs a rule of their own"`
 	OwnerOnly      bool         `json:"owner_only"`
@@ -270,6 +272,7 @@ type Item struct {
 	Automatic   bool            `json:"automatic"`
 	RequestID   string          `json:"request_id,omitempty" doc:"Only in a page, and only for the caller's own messages"`
 	Proposal    *Proposal       `json:"proposal,omitempty" doc:"Only in a page, on the card of a proposal"`
+	Orders      []Order         `json:"orders,omitempty" doc:"Each agent's latest order for the message; not in streams, searches and exports"`
 	At          Time            `json:"at"`
 	EditedAt    *Time           `json:"edited_at,omitempty"`
 	DeletedAt   *Time           `json:"deleted_at,omitempty"`

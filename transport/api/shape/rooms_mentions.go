@@ -3,6 +3,7 @@ package shape
 import (
 	"strings"
 
+	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/room"
 )
 
@@ -14,17 +15,21 @@ func (i *Item) MayMention() bool {
 // Mentionable returns the names that can be mentioned in the room.
 func (r *RoomDetail) Mentionable() (names room.Mentionable) {
 	for _, m := range r.Members {
-		if names.Agents = append(names.Agents, m.Name); m.Alias != nil {
-			names.Agents = append(names.Agents, *m.Alias)
+		for _, name := range []string{m.Name, optional.Value(m.Alias), optional.Value(m.Role)} {
+			switch {
+			case name == "":
+			case m.OrderMode == string(room.ModeClient):
+				names.Agents = append(names.Agents, name)
+			default:
+				names.Agents = append(names.Agents, room.InSentence(name)...)
+			}
 		}
 	}
 	for _, p := range r.People {
 		names.Users = append(names.Users, p.Name)
 	}
 	for _, role := range r.Roles {
-		if len(role.HeldBy) > 0 {
-			names.Agents = append(names.Agents, role.Name)
-		} else {
+		if len(role.HeldBy) == 0 {
 			names.VacantRoles = append(names.VacantRoles, role.Name)
 		}
 	}

@@ -33,10 +33,10 @@ module.exports = async (browser, { link, pictures }) => {
   await page.reload(); // so that the next run on the page cannot be this one
   await liveState(page, 'live');
   await say('@assistant ponder');
-  await see(page, 'assistant is working.');
+  await see(page, 'assistant is working on this.');
   await examine(page, { axe: true });
   if (pictures) await page.screenshot({ path: `${pictures}/runner.png` });
-  await click(page.locator('#room-runs'), 'Stop');
-  await see(page.locator('#messages'), 'assistant has stopped'); // a folded thread shows only its last reply
-  await page.locator('#room-runs').waitFor({ state: 'detached' });
+  await click(page.locator('#messages .order[data-state=running]'), 'Cancel');
+  await see(page.locator('#messages .order[data-state=cancelled]'), 'assistant was stopped');
+  await page.locator('#open-orders').waitFor({ state: 'detached' });
 };

@@ -318,11 +318,19 @@ exports.invitedPhone = async (browser, { base, room }) => {
   await see(kim, 'Join yard');
   await submit(kim, { name: 'Kim', password: 'a long password' });
   await liveState(kim, 'live');
-  await box(kim).fill('@echo-bot ping 4');
+  await box(kim).fill('@echo-bot hello');
   const send = await kim.getByRole('button', { name: 'Send' }).boundingBox();
   assert.ok(send.y + send.height <= 844 && await kim.evaluate(() => scrollY) === 0, 'the composer is on the first screen');
   await kim.getByRole('button', { name: 'Send' }).tap();
-  await said(kim, 'pong 4').waitFor();
+  await see(kim, 'Kim may not direct echo-bot');
+  const [bot] = await ask('call', 'GET', `/room-agents?room=${room}`);
+  await ada.goto(`${base}/room-agents/${bot.id}`);
+  await click(ada, 'Who may address it');
+  await ada.getByLabel('Kim (guest)').check();
+  await Promise.all([ada.waitForEvent('load'), click(ada.locator('#dialog'), 'Save')]);
+  await box(kim).fill('@echo-bot ping 44');
+  await kim.getByRole('button', { name: 'Send' }).tap();
+  await said(kim, 'pong 44').waitFor();
 };
 
 // Through ten thousand messages, both ways: none is skipped, nothing jumps, and the page stays small. Without `all` it scrolls

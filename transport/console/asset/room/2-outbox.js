@@ -129,7 +129,7 @@ function settle(items = $$('.messages > li')) {
 
 // withdrawRemarks takes back "was not listening" once that agent works or speaks.
 function withdrawRemarks(speakers = []) {
-  const active = [...speakers, ...$$('#room-runs [data-agent]').map(run => run.dataset.agent)];
+  const active = [...speakers, ...$$('.order[data-state=running]').map(order => order.dataset.agent)];
   for (const remark of [...remarks.values()].flat()) remark.hidden ||= active.includes(remark.dataset.agent);
 }
 
@@ -157,7 +157,6 @@ async function send({body, files, thread}) {
 if (composer) {
   addEventListener('room:heard', ({detail}) => settle(detail));
   addEventListener('room:heard', ({detail}) => withdrawRemarks(detail.filter(item => !$('.from .badge', item)).flatMap(item => item.dataset.sender ?? [])));
-  document.addEventListener('console:updated', () => withdrawRemarks());
   addEventListener('room:arranged', () => (rows.size || remarks.size) && settle());
   addEventListener('beforeunload', event => unsaved.size && event.preventDefault());
 }

@@ -1,0 +1,99 @@
+package rooms
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance/kit/human"
+	"signalbox/commands/cli"
+	"signalbox/transport/api/shape"
+)
+
+// orderLine is an order's status line.
+func orderLine(o *shape.Order) string {
+	line := "order " + human.ShortID(o.ID) + ": " + o.Label + ". " + o.Summary
+	if o.Hold != "" {
+		line += " " + o.NextStep
+	}
+	return cli.OneLine(line)
+}
+
+func newRoomsOrdersCommand(opts *cli.Options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "orders ROOM",
+		Short: "List what agents are working on, and what waits for them",
+		Example: `  signalbox rooms orders plaza
+  signalbox rooms orders plaza --json`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: roomThen(opts, nil),
+		RunE: cli.RunList(opts, cli.Listing[shape.OrderDetail]{
+			Fetch: func(cmd *cobra.Command, args []string) (*cli.Page[shape.OrderDetail], error) {
+				c, id, err := opts.Find(cmd.Context(), cli.KindRoom, args[0])
+				if err != nil {
+					return nil, err
+				}
+				return cli.FetchAll[shape.OrderDetail](cmd.Context(), c, cli.APIPath("rooms", id, "orders"), nil)
+			},
+			Show: func(orders []shape.OrderDetail) error {
+				var rows [][]string
+				for _, o := range orders {
+					state := strings.ToLower(o.Label)
+					if o.Place > 0 {
+						state += ", place " + cli.Itoa(o.Place)
+					}
+					rows = append(rows, []string{human.ShortID(o.ID), o.Agent.Name, state, o.Requester.Name, o.Excerpt, cli.Dash(o.Progress)})
+				}
+				return opts.Out.Table([]string{"ID", "AGENT", "STATE", "REQUESTER", "MESSAGE", "PROGRESS"}, rows)
+			},
+		}),
+	}
+}
+
+func newRoomsCancelCommand(opts *cli.Options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "cancel ROOM ORDER",
+		Short: "Cancel an order, and those that it has handed on",
+		Long: `Cancel an order, and those that it has handed on. ORDER is an id from rooms orders. A running order is "cancelling"
+until its runner has stopped the program.`,
+		Example: `  signalbox rooms cancel plaza 7f3a09c1
+  signalbox rooms cancel plaza 7f3a09c1 --json`,
+		Args:              cobra.ExactArgs(2),
+		ValidArgsFunction: roomThen(opts, nil),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c, roomID, err := opts.Find(cmd.Context(), cli.KindRoom, args[0])
+			if err != nil {
+				return err
+			}
+			id, err := findOrder(cmd.Context(), c, roomID, args[1])
+			if err != nil {
+				return err
+			}
+			var o cli.Record[shape.OrderDetail]
+			if err := c.Post(cmd.Context(), cli.APIPath("room-orders", id, "cancel"), nil, &o); err != nil {
+				return err
+			}
+			return opts.Print(cli.Doc("order", o), opts.Out.Line("%s", orderLine(&o.V.Order)))
+		},
+	}
+}
+
+// findOrder resolves an id, or the short id of an open order.
+func findOrder(ctx context.Context, c *cli.Client, roomID, arg string) (string, error) {
+	if id, ok := cli.FullID(arg); ok {
+		return id, nil
+	}
+	var open []shape.Order
+	if err := c.Get(ctx, cli.APIPath("rooms", roomID, "orders"), nil, &open); err != nil {
+		return "", err
+	}
+	switch open = slices.DeleteFunc(open, func(o shape.Order) bool { return human.ShortID(o.ID) != arg }); len(open) {
+	case 0:
+		return "", cli.NotFound("this room has no open order %q; rooms orders lists them", arg)
+	case 1:
+		return open[0].ID, nil
+	}
+	return "", cli.Usagef("ORDER: several orders begin with %s; take the full id from rooms orders --json", arg)
+}

@@ -1,0 +1,110 @@
+package api
+
+import (
+	"context"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/kit/truncate"
+	"signalbox/appliance/room"
+	"signalbox/appliance/room/timeline"
+	"signalbox/transport/api/shape"
+)
+
+func showOrder(o *timeline.Order) shape.Order {
+	out := shape.Order{ID: o.ID.String(), MessageID: o.MessageID.String(), ThreadID: o.ThreadID.String(),
+		Agent:     shape.Named{ID: o.AgentID.String(), Name: o.AgentName},
+		Requester: shape.Sender{Kind: string(o.Requester.Kind), ID: o.Requester.ParticipantID(), Name: o.Requester.Name},
+		State:     string(o.State), Place: o.Place, Hold: string(o.Hold), Stopping: o.Stopping(), Unreachable: o.Unreachable,
+		Reason: string(o.Reason), ExitStatus: o.ExitStatus, Detail: o.Detail, Progress: o.Progress,
+		Label: o.Label(), Summary: o.Sentence(), NextStep: o.NextStep(),
+		MayCancel: o.MayCancel, MayResume: o.MayResume, MayRepeat: o.MayRepeat,
+		CreatedAt: shape.Time(o.CreatedAt), StartedAt: maybe(optional.Of(o.StartedAt)), EndedAt: maybe(optional.Of(o.EndedAt))}
+	if o.ParentID != uuid.Nil {
+		out.ParentID = new(o.ParentID.String())
+	}
+	return out
+}
+
+// ordersOf returns each agent's latest order for the items, by item number.
+func (a *API) ordersOf(ctx context.Context, by room.Actor, roomNo int64, items ...room.Item) (map[int64][]shape.Order, error) {
+	orders, err := a.Rooms.Timeline.Orders(ctx, by, roomNo, each(items, func(i *room.Item) int64 { return i.No })...)
+	out := map[int64][]shape.Order{}
+	for i := range orders {
+		out[orders[i].MessageNo] = append(out[orders[i].MessageNo], showOrder(&orders[i]))
+	}
+	return out, err
+}
+
+func (a *API) orderDetail(ctx context.Context, o *timeline.Order) (shape.OrderDetail, error) {
+	message, err := a.Rooms.Timeline.Item(ctx, o.MessageID)
+	return shape.OrderDetail{Order: showOrder(o), Position: message.Position, Excerpt: truncate.Excerpt(message.Body, 200)}, err
+}
+
+func (a *API) listOrders(c *call) ([]shape.OrderDetail, error) {
+	ctx, by, r, err := a.inRoom(c)
+	if err != nil {
+		return nil, err
+	}
+	orders, err := a.Rooms.Timeline.OpenOrders(ctx, by, r.No)
+	out := make([]shape.OrderDetail, len(orders))
+	for i := 0; i < len(orders) && err == nil; i++ {
+		out[i], err = a.orderDetail(ctx, &orders[i])
+	}
+	if err != nil {
+		return nil, err
+	}
+	return out, a.mayHear(ctx, by, r)
+}
+
+// orderChange acts on an order, and returns the id of the order to show.
+type orderChange func(ctx context.Context, by room.Actor, roomNo int64, id uuid.UUID) (uuid.UUID, error)
+
+func (a *API) withOrder(c *call, change orderChange) (out shape.OrderDetail, err error) {
+	ctx, by, err := a.actor(c)
+	if err != nil {
+		return out, err
+	}
+	id := c.id("id")
+	roomNo, err := a.Rooms.Timeline.RoomOfOrder(ctx, id)
+	if err != nil {
+		return out, err
+	}
+	r, err := a.readableRoom(ctx, by, roomNo, fault.New(fault.NotFound, "order %s does not exist", id))
+	if err != nil {
+		return out, err
+	}
+	if id, err = change(ctx, by, r.No, id); err != nil {
+		return out, err
+	}
+	o, err := a.Rooms.Timeline.Order(ctx, by, r.No, id)
+	if err != nil {
+		return out, err
+	}
+	return a.orderDetail(ctx, &o)
+}
+
+func (a *API) getOrder(c *call) (shape.OrderDetail, error) {
+	return a.withOrder(c, func(_ context.Context, _ room.Actor, _ int64, id uuid.UUID) (uuid.UUID, error) { return id, nil })
+}
+
+func (a *API) cancelOrder(c *call) (shape.OrderDetail, error) {
+	return a.withOrder(c, func(ctx context.Context, by room.Actor, roomNo int64, id uuid.UUID) (uuid.UUID, error) {
+		return id, a.Rooms.Timeline.CancelOrder(ctx, by, roomNo, id)
+	})
+}
+
+func (a *API) resumeOrder(c *call) (shape.OrderDetail, error) {
+	return a.withOrder(c, func(ctx context.Context, by room.Actor, roomNo int64, id uuid.UUID) (uuid.UUID, error) {
+		return id, a.Rooms.Timeline.ResumeOrder(ctx, by, roomNo, id)
+	})
+}
+
+func (a *API) repeatOrder(c *call) (shape.OrderDetail, error) {
+	return a.withOrder(c, func(ctx context.Context, by room.Actor, roomNo int64, id uuid.UUID) (uuid.UUID, error) {
+		made, err := a.Rooms.Timeline.RepeatOrder(ctx, by, roomNo, id)
+		return made.ID, err
+	})
+}
