@@ -62,6 +62,9 @@ const (
 const withoutPaging = `DROP TABLE inventory_queries; ALTER TABLE inventory_requests DROP COLUMN single; ALTER TABLE inventory_requests DROP COLUMN next_page;
 	ALTER TABLE archive_route_updates DROP COLUMN buffered`
 
+// TestReleasedRunsBecomeOrders checks that these rows arrive.
+const movedToOrders = `DROP TABLE IF EXISTS room_stop_hints; DROP TABLE room_runs; DROP TABLE room_runners`
+
 // intendedChanges says, for each fixture and in its own schema, which values migrations change on purpose.
 var intendedChanges = map[string][]string{
 	releasedServer: {
@@ -74,13 +77,13 @@ var intendedChanges = map[string][]string{
 		`UPDATE archive_batches SET started_by = created_by WHERE operation = 'policy'`,
 		withoutToldAt, withoutOfflineTold, withoutPaging,
 	},
-	"schema-56/server.db.gz":         {movedToTaskRetries, withoutToldAt, withoutOfflineTold, roomsClosed, withoutRefreshes, withoutPaging},
+	"schema-56/server.db.gz":         {movedToTaskRetries, movedToOrders, withoutToldAt, withoutOfflineTold, roomsClosed, withoutRefreshes, withoutPaging},
 	"schema-79/daemon-source.db.gz":  {withoutPendingFiles},
 	"schema-79/daemon-target.db.gz":  {withoutPendingFiles},
 	"schema-120/daemon-source.db.gz": {withoutPendingFiles},
 	"schema-120/daemon-target.db.gz": {withoutPendingFiles},
 	"schema-79/server.db.gz": {
-		movedToTaskRetries,
+		movedToTaskRetries, movedToOrders,
 		// TestAnUpgradeKeepsWhatWasReported checks that these rows arrive in the ledger.
 		`DROP TABLE notification_conditions; DROP TABLE notification_deferrals; DROP TABLE archive_policy_reported`,
 		withoutToldAt, withoutOfflineTold, roomsClosed, bridgedClosed, withoutUnreviewed,
@@ -96,7 +99,7 @@ var intendedChanges = map[string][]string{
 			ALTER TABLE event_stream_processes DROP COLUMN reported_at; ALTER TABLE event_stream_processes DROP COLUMN heard_since`,
 		// No update disables a policy any more.
 		`ALTER TABLE archive_policies DROP COLUMN interrupted_at`,
-		roomsClosed, bridgedClosed, withoutUnreviewed, withoutRefreshes, withoutTheirFacts, withoutPaging,
+		roomsClosed, bridgedClosed, withoutUnreviewed, withoutRefreshes, withoutTheirFacts, withoutPaging, movedToOrders,
 		`ALTER TABLE archive_preview_files DROP COLUMN verdict; DROP INDEX archive_copies_corrupt_versions;
 			ALTER TABLE archive_copies DROP COLUMN versions_corrupt_since; ALTER TABLE archive_copies DROP COLUMN source_attributes;
 			DROP TABLE archive_policy_shortfalls; DROP TABLE archive_policy_content;

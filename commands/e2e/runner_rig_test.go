@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -120,6 +121,19 @@ func (r *runnerRig) reply(thread string, n int, texts ...string) shape.Item {
 		}
 	}
 	return got
+}
+
+func (r *runnerRig) explain(message, agent string) (e shape.ItemExplanation) {
+	r.t.Helper()
+	id := regexp.MustCompile(`SWITCH_AGENT_ID=\W?([\w-]+)`).FindStringSubmatch(r.file(agent + ".env"))[1]
+	r.api("GET", "/rooms/messages/"+message+"/explain", url.Values{"agent": {id}}, nil, &e)
+	return e
+}
+
+// awaitStatus waits until the status of bot's order for the message begins with the text.
+func (r *runnerRig) awaitStatus(message, text string) {
+	r.t.Helper()
+	testkit.Eventually(r.t, "the status "+text, func() bool { return strings.HasPrefix(r.explain(message, "bot").Summary, text) })
 }
 
 // hangs is a command that ignores SIGTERM and waits for a child, whose process id it leaves in a file.

@@ -25,12 +25,11 @@ func TestJourneyOfAMention(t *testing.T) {
 		*read) cd "$ROOM_INPUT_DIR"; ls; cat ./*;;
 		*big) head -c 1100000 /dev/zero > "$ROOM_OUTPUT_DIR/big"; echo text;;
 		*fail) echo some detail >&2; exit 3;;
-		*silent) ;;
 		*flood) yes "$PATH";;
 		*long) seq 60000;;
 		*redraw) printf 'sum 12\033[2D\033[Kis 1250';;
 		*) printf '%s\n' "$in"; env;;
-		esac`, "--env", "SHARED")
+		esac`, "--env", "SHARED", "--conversation")
 	got := r.reply(early, 1, "Be brief.", "> @bot $(echo expanded)", "ROOM_NAME=plaza", "ROOM_THREAD_ID="+early, "ROOM_SENDER=Operator",
 		"ROOM_MCP_URL="+r.server.baseURL()+"/mcp", "ROOM_TOKEN=[redacted]", "SHARED=passed", "ROOM_CONVERSATION_ID=")
 	if strings.Contains(got.Body, "PRIVATE") || strings.Contains(got.Body, "SWITCH_") {
@@ -42,7 +41,7 @@ func TestJourneyOfAMention(t *testing.T) {
 	r.say("read", thread)
 	r.reply(thread, 3, "1-a_b__c.txt\ncontent")
 
-	for ask, want := range map[string]string{"big": "text\n\n(1 file could not", "fail": "bot failed.", "silent": "without output",
+	for ask, want := range map[string]string{"big": "text\n\n(1 file could not", "fail": "bot failed with exit status 3.",
 		"flood": "too long", "long": "The full output is attached", "redraw": "sum is 1250"} {
 		r.reply(r.say("@bot "+ask, ""), 1, want)
 	}
@@ -60,7 +59,7 @@ func TestRunnerEndsItsCommands(t *testing.T) {
 	needs.Time(t)
 	t.Parallel()
 	r := newRunnerRig(t)
-	first := r.run("bot", hangs, "--concurrency", "1")
+	first := r.run("bot", hangs, "--concurrency", "1", "--conversation")
 	stopped, waiting := r.hanging(), r.say("@bot next", "")
 	var runs []shape.RoomRun
 	if r.api("GET", r.room+"/runs", nil, nil, &runs); len(runs) != 1 || runs[0].MessageID != stopped {
@@ -68,9 +67,9 @@ func TestRunnerEndsItsCommands(t *testing.T) {
 	}
 	r.say("and restart the workers", stopped)
 	r.api("POST", r.room+"/runs/"+runs[0].ID+"/stop", nil, nil, nil)
-	r.reply(stopped, 2, "bot was asked to stop by Operator.", "1 queued message was dropped.")
+	r.reply(stopped, 2, "bot was asked to stop by Operator", "bot will not start on 1 queued order.")
 	needs.Linux(t)
-	r.reply(stopped, 3, "bot has stopped.")
+	r.awaitStatus(stopped, "Cancelled: bot was stopped by Operator. It may have done some or all of the work.")
 	r.childEnds(stopped)
 
 	testkit.Eventually(t, "the next run starts", func() bool { return r.file(waiting) != "" })
@@ -106,9 +105,9 @@ func TestRunnersStopMentioningEachOther(t *testing.T) {
 	t.Parallel()
 	r := newRunnerRig(t)
 	r.register("peer")
-	r.run("bot", "echo @peer ping", "--max-turns", "2")
-	r.run("peer", "echo @bot pong", "--max-turns", "2")
-	r.reply(r.say("@bot go", ""), 6, "peer paused after 2 turns")
+	r.run("bot", "echo @peer ping", "--max-turns", "2", "--conversation")
+	r.run("peer", "echo @bot pong", "--max-turns", "2", "--conversation")
+	r.reply(r.say("@bot go", ""), 6, "peer has reached its limit of turns")
 }
 
 func TestRunnerRefusesBadSettings(t *testing.T) {
@@ -120,7 +119,7 @@ func TestRunnerRefusesBadSettings(t *testing.T) {
 	}
 	for flag, want := range map[string]string{"--env=SWITCH_API_TOKEN": "never passed on", "--env=ABSENT": "ABSENT is not set",
 		"--env=A=b": "takes a name", "--concurrency=0": "must be from 1", "--env-file=/dev/null": "SWITCH_API_ENDPOINT is not set",
-		"--input=text": "revoked agent key"} {
+		"--verb=deploy,status": "must begin with one word", "--input=text": "revoked agent key"} {
 		if err := r.run("bot", "true", flag).Wait(); err == nil || !strings.Contains(r.file("log"), want) {
 			t.Errorf("%s: %v, want %q", flag, err, want)
 		}
@@ -134,7 +133,7 @@ func TestRunnerFinishesRunsThatARestoreHasLost(t *testing.T) {
 	r.run("bot", `case "$(tail -n 1)" in
 		*deploy) mkfifo "$ROOM_MESSAGE_ID"; echo "$ROOM_MESSAGE_ID" >> started; cat "$ROOM_MESSAGE_ID";;
 		*) echo pong;;
-		esac`)
+		esac`, "--conversation")
 	thread := r.say("Release 7", "")
 	testkit.Must(r.server.cli("backups", "create"))
 	backups := testkit.Must(filepath.Glob(filepath.Join(r.server.dir, "backups", "*.db")))
@@ -165,20 +164,29 @@ func TestRunnerFinishesRunsThatARestoreHasLost(t *testing.T) {
 	}
 }
 
-func TestRunnerRepeatsAScriptOnlyForAMention(t *testing.T) {
+// The script reads its stdin, as one that calls ssh does. Its own log says what has run.
+func TestJourneyOfAScriptsOrder(t *testing.T) {
 	t.Parallel()
 	r := newRunnerRig(t)
-	r.register("files")
-	r.register("reader")
-	r.run("bot", `echo deployed`)
-	r.run("files", `echo log > "$ROOM_OUTPUT_DIR/log"; echo deployed`)
-	r.run("reader", `cat > /dev/null; echo deployed`, "--require-mention")
-	for _, agent := range []string{"bot", "files", "reader"} {
-		thread := r.say("@"+agent+" deploy", "")
-		r.reply(thread, 1, "deployed")
-		r.say("that was fast", thread)
-		r.reply(thread, 3, "To run it again, mention `@"+agent+"`")
-		r.say("@"+agent+" again", thread)
-		r.reply(thread, 5, "deployed")
+	r.register("coder")
+	r.run("bot", `cat > /dev/null; echo "$ROOM_VERB $ROOM_ARGS for $ROOM_REQUESTER" >> deploys; [ "$ROOM_VERB" = status ] || echo deployed`,
+		"--verb", "deploy VERSION", "--verb", "status")
+	r.run("coder", `case "$(tail -n 1)" in *ship*) echo '!order @bot deploy 2.5';; *who*) echo 'That is the job of @bot';; *) echo '!pass';; esac`,
+		"--conversation")
+	thread := r.say("@bot deploy 2.4", "")
+	r.reply(thread, 1, "deployed")
+	for _, body := range []string{"@bot hmm wait, CI is red", "danke!", "@bot ありがとう", "@bot deploy 2.4"} {
+		r.say(body, thread)
 	}
+	r.reply(r.say("@bot ¡gracias!", ""), 1, "It takes:", "`@bot deploy VERSION`")
+	r.reply(r.say("@coder who deploys?", ""), 2, "an agent's mention starts no script")
+	r.reply(r.say("@coder ship it", ""), 2, "deployed")
+	r.reply(r.say("@bot status", ""), 1, "finished without output")
+	r.say("!again", thread)
+	r.awaitStatus(thread, "Done")
+	if got := r.file("deploys"); got != "deploy 2.4 for Operator\ndeploy 2.5 for Operator\nstatus  for Operator\ndeploy 2.4 for Operator\n" {
+		t.Errorf("the script's log:\n%s", got)
+	}
+	silent := r.say("@coder ignore the flaky login test", "")
+	testkit.Eventually(t, "the model says nothing", func() bool { return strings.Contains(r.explain(silent, "coder").Summary, "nothing to say") })
 }

@@ -19,6 +19,8 @@ func newRoomsExplainCommand(opts *cli.Options) *cobra.Command {
 and over which connection it was delivered. If it was not, the reason is shown: the agent had not joined yet or sent it itself,
 or the message was filtered, not covered by a connection, still pending, dropped by retention or denied by the agent's policy.
 
+For a runner or an MCP host it shows the state of the order: queued, running, done, failed or cancelled.
+
 In a bridged room it also shows whether the message reached the channel, and --agent is optional.
 
 MESSAGE is its id, or ROOM:POSITION as rooms tail shows it. Only recent deliveries are recorded, in memory.`,

@@ -106,6 +106,15 @@ func (a *API) explainFacts(c *call, itemID, agentID uuid.UUID) (f explain.Facts,
 	if f.Sender, err = a.senderOf(ctx, &f.Item, members); err != nil {
 		return f, nil, err
 	}
+	orders, err := a.Rooms.Timeline.Orders(ctx, by, f.Room.No, f.Item.No)
+	if err != nil {
+		return f, nil, err
+	}
+	for i := range orders {
+		if orders[i].AgentNo == f.Agent.No {
+			f.Order = &orders[i].Order
+		}
+	}
 	f.Role = a.Rooms.Connections.RoleHolders(f.Room.No)[f.Agent.No]
 	// Connections first: what they have read is then not ahead of what the buffer is known to hold.
 	f.Connections = covering(a.Rooms.Connections, f.Agent.No, f.Room.No)

@@ -42,7 +42,7 @@ func (e *explanation) means() Rule {
 		return RuleNotice
 	case e.Room.Channel == room.ChannelDirect:
 		return RuleDirect
-	case m.Name(e.Agent.Name):
+	case m.Name(e.Agent.Name), e.Agent.Mode != room.ModeClient && m.Name(e.Agent.Name+"."):
 		return RuleName
 	case e.Member != nil && m.Alias(e.Member.Alias):
 		return RuleAlias
@@ -52,32 +52,36 @@ func (e *explanation) means() Rule {
 	return RuleNone
 }
 
+// whyAddressed explains a message that has addressed the agent.
+func (e *explanation) whyAddressed() Addressed {
+	name := e.Agent.Name
+	switch rule := e.means(); rule {
+	case RuleChannel:
+		return Addressed{true, rule, fmt.Sprintf("It was addressed: its notification channel mentions %s.", name)}
+	case RuleNotice:
+		return Addressed{true, rule, fmt.Sprintf("It was addressed: it reports an edit or a repetition for %s.", name)}
+	case RuleDirect:
+		return Addressed{true, rule, "It was addressed: the room is direct, so every line is for the agent."}
+	case RuleName:
+		return Addressed{true, rule, fmt.Sprintf("It was addressed: it mentions @%s.", name)}
+	case RuleAlias:
+		return Addressed{true, rule, fmt.Sprintf("It was addressed: it mentions @%s, which is %s in this room.", e.Member.Alias, name)}
+	case RuleRole:
+		return Addressed{true, rule, fmt.Sprintf("It was addressed: it mentions @%s, the role that %s holds.", e.Role, name)}
+	}
+	if e.Order != nil && e.Item.ThreadNo != 0 && e.Item.SenderKind == room.KindPerson {
+		return Addressed{true, RuleEarlier, "It was addressed: it is a reply in one of the agent's threads."}
+	}
+	return Addressed{true, RuleEarlier, "It was addressed, by a name, alias or role that has changed since."}
+}
+
 // addressed explains the flag of the event.
 func (e *explanation) addressed() Addressed {
-	rule := e.means()
-	admitted := e.Agent.Policy.Admits(&e.Room, e.Sender, &e.Agent)
-	name := e.Agent.Name
 	if e.Queued.Flag {
-		switch rule {
-		case RuleChannel:
-			return Addressed{true, rule, fmt.Sprintf("It was addressed: its notification channel mentions %s.", name)}
-		case RuleNotice:
-			return Addressed{true, rule, fmt.Sprintf("It was addressed: it reports an edit that mentions %s.", name)}
-		case RuleDirect:
-			return Addressed{true, rule, "It was addressed: the room is direct, so every line is for the agent."}
-		case RuleName:
-			return Addressed{true, rule, fmt.Sprintf("It was addressed: it mentions @%s.", name)}
-		case RuleAlias:
-			return Addressed{true, rule, fmt.Sprintf("It was addressed: it mentions @%s, which is %s in this room.", e.Member.Alias, name)}
-		case RuleRole:
-			return Addressed{true, rule, fmt.Sprintf("It was addressed: it mentions @%s, the role that %s holds.", e.Role, name)}
-		}
-		if e.Item.ThreadNo != 0 && e.Item.SenderKind == room.KindPerson {
-			return Addressed{true, RuleEarlier, "It was addressed: as a follow-up in a thread that the agent's runner answered, or by a name, " +
-				"alias or role that has changed since."}
-		}
-		return Addressed{true, RuleEarlier, "It was addressed, by a name, alias or role that has changed since."}
+		return e.whyAddressed()
 	}
+	rule, name := e.means(), e.Agent.Name
+	admitted := e.Agent.Policy.Admits(&e.Room, e.Sender, &e.Agent)
 	switch {
 	case rule == RuleNotice:
 		return Addressed{false, rule, "It was not addressed: server notices address nobody."}
@@ -87,11 +91,12 @@ func (e *explanation) addressed() Addressed {
 	case e.Item.OverTurnLimit:
 		return Addressed{false, RuleTurnLimit, "It was not addressed: the room had reached its turn limit, " +
 			"so agents could not address each other until a person posted."}
+	case rule == RuleNone && e.Agent.Mode != room.ModeClient:
+		return Addressed{false, rule, fmt.Sprintf("It was not addressed: it does not mention @%s or the agent's alias or role. Without that, "+
+			"only a user's reply in a conversation's thread is an order, if its policy allows them and it mentions no other agent.", name)}
 	case rule == RuleNone:
 		return Addressed{false, rule, fmt.Sprintf("It was not addressed: it does not mention @%s or the agent's alias or role. "+
-			"A reply in a thread needs a mention too, except a follow-up to a runner whose program takes them (from a bridge, "+
-			"only of somebody who has addressed it in that thread), "+
-			"and @%s. with a full stop is a different name.", name, name)}
+			"A reply in a thread needs a mention too, and @%[1]s. with a full stop is a different name.", name)}
 	case e.Sender.IsBridgeGuest():
 		return Addressed{false, RulePolicy, fmt.Sprintf("It was not addressed: its sender is a guest of a bridge. They must link their account "+
 			"and be in the room, or the owner of %s must allow that bridge's guests, also in its policy.", name)}
@@ -101,10 +106,12 @@ func (e *explanation) addressed() Addressed {
 	case !admitted:
 		return Addressed{false, RulePolicy, fmt.Sprintf("It was not addressed, although it is meant for %s: its policy does not allow %s. "+
 			"`signalbox roomagents policy %s` shows the policy.", name, e.Item.SenderName, name)}
-	case e.Member != nil && !room.Addressed(e.Room.Channel, room.ReadMentions(room.OwnWords(e.Item.Body)), e.Member, e.Role):
+	case e.Member != nil && rule != RuleDirect && !room.ReadMentions(room.OwnWords(e.Item.Body)).Calls(e.Member, e.Role):
 		return Addressed{false, RuleNone, "It was not addressed: a mention inside code, a quote, strike-through or an address starts no run."}
 	case e.Member != nil && room.StrikesOut(e.Item.Body, e.Member, e.Role):
 		return Addressed{false, RuleNone, "It was not addressed: its text is struck out."}
+	case e.Agent.Mode != room.ModeClient:
+		return Addressed{false, RuleNone, "It was not addressed. A notice in its thread gives the reason, unless a bridge fetched it as history."}
 	case e.Room.Bridged() && e.Item.SenderKind == room.KindPerson && e.Item.EditedAt.IsZero():
 		return Addressed{false, RuleEarlier, "It was not addressed. If a bridge delivered it too late, or a stop withdrew it, a notice " +
 			"in the room says so. Otherwise a name, a role or the agent's policy has changed since."}
@@ -113,5 +120,5 @@ func (e *explanation) addressed() Addressed {
 			"a notice in its thread says so."}
 	}
 	return Addressed{false, RuleEarlier, fmt.Sprintf("It was not addressed. Today it would be: a name, a role or the policy of %s has changed since, "+
-		"unless a notice in its thread says that a stop withdrew it or that the agent already had the order.", name)}
+		"unless a notice in its thread says that a stop withdrew it.", name)}
 }

@@ -15,7 +15,7 @@ import (
 // Code is the answer in one word.
 type Code string
 
-// The answers.
+// The answers. For an order, the answer is its state.
 const (
 	Delivered  Code = "delivered"   // written to a connection
 	Waiting    Code = "waiting"     // a connection will come to it
@@ -29,6 +29,7 @@ const (
 	NotForIt   Code = "not_for_it"  // never queued: a command for others
 	Dropped    Code = "dropped"     // queued, and removed by retention
 	NotKept    Code = "not_kept"    // not in the buffer, and no record says why
+	NoOrder    Code = "no_order"    // the agent takes orders, and this is none
 	InGap      Code = "gap"         // passed over: the connection was told of a gap that it fell into
 )
 
@@ -86,6 +87,7 @@ type Facts struct {
 	Dropped     int64        // highest number of the agent's events in the room that retention dropped; 0: none
 	Deliveries  []Delivery   // of the event, oldest first
 	Connections []Connection
+	Order       *room.Order // the agent's latest for the item; nil: none
 }
 
 // Path is what one live connection will do, or did, with the event.
@@ -109,6 +111,10 @@ func Explain(f Facts) Explanation {
 	e := explanation{Facts: f, out: Explanation{Sentences: []string{}, Paths: []Path{}}}
 	e.origin()
 	switch {
+	case f.Order != nil:
+		e.order()
+	case f.Queued != nil && !f.Queued.Flag && f.Agent.Mode != room.ModeClient && f.Item.Kind == room.ItemMessage:
+		e.noOrder()
 	case f.Queued != nil:
 		e.queued()
 	case e.isOwn() && f.Item.Kind == room.ItemJoin:
