@@ -2698,11 +2698,14 @@ CREATE TABLE bridge_messages (
   is_deleted  INTEGER NOT NULL CHECK (is_deleted IN (0, 1)),
   edited_at   INTEGER,                      -- by the service's clock
   created_at  INTEGER NOT NULL,
+  order_id    BLOB,                         -- it is that order's status
+  status_digest TEXT NOT NULL DEFAULT '',   -- of the text that it shows; '': unknown
   PRIMARY KEY (bridge_no, channel_id, external_id)
 ) STRICT, WITHOUT ROWID;
 
 CREATE INDEX bridge_messages_item ON bridge_messages (item_no);
 CREATE INDEX bridge_messages_thread ON bridge_messages (thread_no, item_no);
+CREATE INDEX bridge_messages_order ON bridge_messages (order_id) WHERE order_id IS NOT NULL;
 CREATE INDEX bridge_messages_root ON bridge_messages (bridge_no, channel_id, root_id);
 
 -- What waits for a channel, or was rejected by it. It holds no text of a message, so erasing need not know of it.
@@ -2710,16 +2713,18 @@ CREATE TABLE bridge_outbox (
   entry_no         INTEGER PRIMARY KEY AUTOINCREMENT,
   pair_no          INTEGER NOT NULL REFERENCES bridge_pairs (pair_no) ON DELETE CASCADE,
   key              BLOB    NOT NULL CHECK (length(key) = 16),
-  action           TEXT    NOT NULL CHECK (action IN ('send', 'edit', 'delete', 'advise')),
+  action           TEXT    NOT NULL CHECK (action IN ('send', 'edit', 'delete', 'advise', 'status')),
   item_no          INTEGER REFERENCES room_items (item_no) ON DELETE CASCADE,
   part             INTEGER NOT NULL,
   advice           TEXT    NOT NULL,        -- the server's own words, for the channel only
   root_id          TEXT    NOT NULL,        -- the thread that gets them
   first_attempt_at INTEGER,
   rejection        TEXT    NOT NULL DEFAULT '',
-  created_at       INTEGER NOT NULL
+  created_at       INTEGER NOT NULL,
+  order_id         BLOB                     -- of a status
 ) STRICT;
 
+CREATE INDEX bridge_outbox_order ON bridge_outbox (order_id) WHERE order_id IS NOT NULL;
 CREATE INDEX bridge_outbox_pair ON bridge_outbox (pair_no, rejection);
 CREATE INDEX bridge_outbox_item ON bridge_outbox (item_no);
 

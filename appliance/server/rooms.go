@@ -143,7 +143,7 @@ func (p *rooms) buildServices(ctx context.Context) (err error) {
 		return fmt.Errorf("connections of room agents: %w", err)
 	}
 	p.timeline = timeline.New(p.db, p.feed, p.connections, p.hub, timeline.Options{MaxBody: int(c.MessageSize.Bytes()), Appended: p.metrics.appended,
-		Appending: p.onAppending, Revising: p.onRevising, CaughtUp: p.bridgeCaughtUp})
+		Appending: p.onAppending, Revising: p.onRevising, OrderChanged: p.onOrderChanged, CaughtUp: p.bridgeCaughtUp})
 	p.directory = directory.New(directory.Parts{
 		Store:   p.db,
 		Upkeep:  p.db.Upkeep(),

@@ -120,6 +120,10 @@ func (p *rooms) onAppending(tx *store.Tx, r *room.Room, it room.Item) error {
 // onRevising is there because the timeline is built before the bridges.
 func (p *rooms) onRevising(tx *store.Tx, it room.Item) error { return p.bridges.Revising(tx, it) }
 
+func (p *rooms) onOrderChanged(tx *store.Tx, o room.Order) error {
+	return p.bridges.OrderChanged(tx, o)
+}
+
 func (p *rooms) bridgeCaughtUp(ctx context.Context, agentNo, roomNo int64) (bool, error) {
 	return p.bridges.CaughtUp(ctx, agentNo, roomNo)
 }

@@ -48,19 +48,14 @@ func (a *arrival) explainSilence(tx *store.Tx, text string) error {
 
 // adviseOnce gives advice about a thread or a single message.
 func (a *arrival) adviseOnce(tx *store.Tx, aboutID, text string) error {
-	due, err := a.claimAdvice(tx, aboutID, text)
+	if a.pair.replaying || text == "" {
+		return nil
+	}
+	due, err := markAdvised(tx, a.account.no, aboutID, text, a.account.adviceLimit())
 	if err != nil || !due {
 		return err
 	}
 	return a.advise(tx, text)
-}
-
-// claimAdvice reports whether the sender is to get the advice now, and counts it if so.
-func (a *arrival) claimAdvice(tx *store.Tx, aboutID, text string) (bool, error) {
-	if a.pair.replaying || text == "" {
-		return false, nil
-	}
-	return markAdvised(tx, a.account.no, aboutID, text, a.account.adviceLimit())
 }
 
 func (a *arrival) adviseGuest(tx *store.Tx) error {
@@ -99,28 +94,17 @@ func (a *arrival) whomMissed(ctx context.Context, p timeline.Posted) (string, er
 	return strings.Join(warnings, " "), err
 }
 
-// adviseLateEdit takes the message as it was before the edit, and its new text.
+// adviseLateEdit answers an edit that no agent will act on. A guest has been told why they addressed nobody.
 func (a *arrival) adviseLateEdit(tx *store.Tx, it room.Item, body string) error {
-	answered, err := a.c.o.Timeline.Answered(tx, a.cast, it)
-	if err != nil || a.passive() {
-		return err
-	}
-	if answered {
-		return a.adviseOnce(tx, a.MessageID, "The answer is to the text before your edit. For a new answer, ask again in a new message.")
-	}
-	if !a.known.history && !a.account.actsAsUser { // a guest has been told why they addressed nobody
+	if a.passive() || !a.account.actsAsUser && !a.welcomesGuests() {
 		return nil
 	}
 	it.Body = body
-	dropped, err := a.c.o.Timeline.Dropped(tx, a.cast, it)
-	if err != nil || !dropped {
+	late, err := a.c.o.Timeline.IsLateEdit(tx, a.cast, it)
+	if err != nil || !late {
 		return err
 	}
-	if a.known.history {
-		return a.adviseOnce(tx, a.MessageID, "This message was fetched as history, so an edit starts no agent. "+
-			"If you still want it done, ask again in a new message.")
-	}
-	return a.adviseOnce(tx, a.MessageID, "An edit does not start an agent again. If you still want it done, ask again in a new message.")
+	return a.adviseOnce(tx, a.MessageID, "No agent starts on this edit. If you want the new text done, ask again in a new message.")
 }
 
 func listAgents(names []string) string {

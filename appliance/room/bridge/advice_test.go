@@ -26,20 +26,6 @@ func TestGuestIsAdvisedInEachThreadWithinALimit(t *testing.T) {
 	})
 }
 
-func TestOfflineAgentIsReportedInTheThread(t *testing.T) {
-	scenario(t, func(r *rig) {
-		r.link("U1", r.ann)
-		r.write("U1", "@helper one")
-		r.exec(`UPDATE room_runs SET state = 'answered'`)
-		r.offline.Store(true)
-		r.write("U1", "for nobody")
-		root := r.write("U1", "@helper two")
-		r.event("U1", chat.Event{ThreadID: root, Text: "three"})
-		r.event("U1", chat.Event{ThreadID: root, Text: "!stop"})
-		r.want(r.inChannel(), "Offline right now: `@helper`. Your message is queued. <"+root, "2 queued messages were dropped")
-	})
-}
-
 func TestAQueuedMentionThatExpiresGetsANotice(t *testing.T) {
 	const expired = "helper did not get to this message in time. Mention it again to retry. <"
 	for name, c := range map[string]struct {
@@ -58,7 +44,7 @@ func TestAQueuedMentionThatExpiresGetsANotice(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			scenario(t, func(r *rig) {
-				r.exec(`DELETE FROM room_runners`)
+				r.setMode(room.ModeClient)
 				r.link("U1", r.ann)
 				r.say(r.bob, "@helper from the console")
 				id := r.write("U1", "@helper count orders")
@@ -115,7 +101,7 @@ func TestEachTypoIsReportedWithinALimit(t *testing.T) {
 
 func TestReplyAndEditThatMissAnAgentWithoutARunner(t *testing.T) {
 	scenario(t, func(r *rig) {
-		r.exec(`DELETE FROM room_runners`)
+		r.setMode(room.ModeClient)
 		r.link("U1", r.ann)
 		root := r.write("U1", "@helper look it up")
 		question := timeline.Draft{Actor: r.helper, ThreadID: r.last().ID.String(), Body: "which order?"}
@@ -125,7 +111,7 @@ func TestReplyAndEditThatMissAnAgentWithoutARunner(t *testing.T) {
 		}
 		r.want(r.acts(), "look it up")
 		r.edit("U1", root, "@helper look up 99")
-		r.want(r.inChannel(), "which", "which", "again with `@helper`. <"+root, "before your edit")
+		r.want(r.inChannel(), "which", "which", "again with `@helper`. <"+root, "No agent starts on this edit")
 	})
 }
 
@@ -135,9 +121,9 @@ func TestEditAfterTheAnswerIsReported(t *testing.T) {
 		root := r.write("U1", "@helper order 29")
 		r.edit("U1", root, "@helper order 30")
 		r.want(r.inChannel())
-		r.exec(`UPDATE room_runs SET state = 'answered'`)
+		r.answerRuns()
 		r.edit("U1", root, "@helper order 31")
-		r.want(r.inChannel(), "ask again in a new message. <"+root)
+		r.want(r.inChannel(), "done", "ask again in a new message. <"+root)
 	})
 }
 
@@ -150,49 +136,8 @@ func TestAnEditThatAddressesAnAgentNeedsNoNewMessage(t *testing.T) {
 		ok(r.rooms.InviteAgent(ctx, r.admin, r.room.ID, host.Name))
 		r.link("U1", r.ann)
 		root := r.write("U1", "@helper order 29")
-		r.exec(`UPDATE room_runs SET state = 'answered'`)
+		r.answerRuns()
 		r.edit("U1", root, "@host order 29")
-		r.want(r.inChannel(), "added @host")
-	})
-}
-
-func TestUnclearFollowUpIsReportedInTheChannel(t *testing.T) {
-	scenario(t, func(r *rig) {
-		r.link("U1", r.ann)
-		root := r.write("U1", "@helper is web up?")
-		r.event("U1", chat.Event{ThreadID: root, Text: "@Bob can you look at this?"})
-		r.want(r.inChannel())
-		r.event("U1", chat.Event{ThreadID: root, Text: "restart web and tell @Bob"})
-		r.want(r.inChannel(), "send it again with `@helper`. <"+root)
-		r.event("U2", chat.Event{ThreadID: root, Text: "restart db and tell @Bob"})
-		r.want(r.inChannel(), "send it again") // a guest who has addressed nobody needs no advice
-		r.want(r.acts(), "is web up?")
-	})
-}
-
-func TestAReplyToAColleagueRunsNoAgent(t *testing.T) {
-	scenario(t, func(r *rig) {
-		r.link("U1", r.ann)
-		root := r.write("U1", "@helper is web up?")
-		remark := r.event("U2", chat.Event{ThreadID: root, RepliesTo: root, Text: "shall I restart it?"})
-		r.event("U1", chat.Event{ThreadID: remark, RepliesTo: remark, Text: "yes, restart web"})
-		r.want(r.acts(), "is web up?")
-		r.want(r.inChannel())
-		r.event("U1", chat.Event{ThreadID: remark, RepliesTo: remark, Text: "@helper do as he says"})
-		r.event("U1", chat.Event{ThreadID: root, RepliesTo: root, Text: "and check db"})
-		r.want(r.acts(), "is web up?", "do as he says", "and check db")
-	})
-}
-
-func TestUnclearReplyToAnAgentWithoutARunnerIsReported(t *testing.T) {
-	scenario(t, func(r *rig) {
-		r.exec(`DELETE FROM room_runners`)
-		r.link("U1", r.ann)
-		root := r.write("U1", "@helper restart it")
-		r.post(timeline.Draft{Actor: r.helper, ThreadID: r.last().ID.String(), Body: "which one?"})
-		for _, text := range []string{"web, and tell @Bob", "are you there, @Bob?"} {
-			r.event("U1", chat.Event{ThreadID: root, Text: text})
-		}
-		r.want(r.inChannel(), "which", "again with `@helper`. <"+root)
+		r.want(r.inChannel(), "done", "added @host")
 	})
 }

@@ -1,9 +1,11 @@
 package bridge
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/bridge/chat"
@@ -37,7 +39,7 @@ func settle(events []chat.Event) []chat.Event {
 		last, edited := lastEdit[version{e.MessageID, e.Sender.ID}]
 		_, repeated := parents[e.MessageID]
 		switch {
-		case e.Kind == chat.FileDeleted, e.Kind == chat.Removed:
+		case e.Kind == chat.FileDeleted, e.Kind == chat.Removed, e.Kind == chat.StopReaction:
 			settled = append(settled, e)
 		case e.Kind == chat.Edited && edited && i == last: // the first version may be stored already
 			settled = append(settled, e)
@@ -112,6 +114,54 @@ func (c *connection) handleStopsEarly(ctx context.Context, channelID string, eve
 	return nil
 }
 
+// applyReactionsEarly keeps a batch's downloads from delaying its reactions.
+func (c *connection) applyReactionsEarly(ctx context.Context, channelID string, events []chat.Event) error {
+	afterFile := false
+	for _, e := range events {
+		afterFile = afterFile || len(e.Files) > 0
+		if !afterFile || e.Kind != chat.StopReaction {
+			continue
+		}
+		err := c.inPair(ctx, channelID, func(tx *store.Tx, p Pair) error {
+			a := &arrival{Event: e, c: c, pair: p}
+			if err := a.read(tx); err != nil {
+				return err
+			}
+			return a.reactEarly(tx)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// lastCorrection is the index of the last event that may cancel or pause an order of its own batch; 0 if there is none.
+func lastCorrection(events []chat.Event) (last int) {
+	threads := map[string]bool{}
+	for i, e := range events {
+		if e.Kind == chat.StopReaction && len(threads) > 0 || e.Kind == chat.Posted && threads[e.ThreadID] {
+			last = i
+		}
+		if e.Kind == chat.Posted || e.Kind == chat.Edited {
+			threads[e.MessageID], threads[cmp.Or(e.ThreadID, e.MessageID)] = true, true
+		}
+	}
+	return last
+}
+
+// holdOrders marks the bridge as behind, so that no agent takes what comes from it, and reports whether it was not so already.
+func (c *connection) holdOrders(ctx context.Context) (held bool, err error) {
+	err = c.update(ctx, func(tx *store.Tx) error {
+		behind, err := isBehind(tx, c.bridge.no)
+		if held = !behind; err != nil {
+			return err
+		}
+		return c.markBehind(tx, c.bridge, true)
+	})
+	return held, err
+}
+
 // mayBeStop spares most messages a transaction. A mention before the command parses only once it has the room's spelling.
 func mayBeStop(e chat.Event) bool {
 	return timeline.ParseStop(e.Text) != nil || len(e.Mentions) > 0 && strings.Contains(e.Text, " !")
@@ -144,15 +194,14 @@ func (a *arrival) stopFromHistory(tx *store.Tx, body string, threadNo int64) err
 }
 
 // delay describes what happened between the writing of the event and now.
-func (a *arrival) delay(tx *store.Tx, body string) (d timeline.Delay, err error) {
-	d = timeline.Delay{WrittenAt: tx.Now().Add(-max(a.Age, 0))}
+func (a *arrival) delay(now time.Time) timeline.Delay {
+	d := timeline.Delay{WrittenAt: now.Add(-max(a.Age, 0))}
 	for _, stop := range a.stops {
-		isItself := stop.messageID == a.MessageID
-		if !isItself && (!stop.InThread || stop.rootID == a.rootID) {
+		if !stop.InThread || stop.rootID == a.rootID {
 			d.Stops = append(d.Stops, stop.Stop)
 		}
 	}
-	return d, err
+	return d
 }
 
 // stoppedEarlier reports whether the message is a stop that has already withheld a message of its batch.

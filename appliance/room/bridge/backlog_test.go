@@ -4,9 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/google/uuid"
-
-	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/bridge/chat"
 )
@@ -37,16 +34,12 @@ func aged(age time.Duration, e chat.Event) chat.Event {
 	return e
 }
 
-// startRuns polls as a runner with the default age limit does, and returns the questions that it gets.
+// startRuns returns the questions of all runs that can start.
 func (r *rig) startRuns() (questions []string) {
-	for {
-		poll := room.RunPoll{TokenHash: secret.RoomKeyHash(uuid.NewString()), MaxTurns: 1, MaxAgeSeconds: 24 * 3600}
-		run := must(r.o.Timeline.PollRuns(ctx, r.helper, poll)).Run
-		if run == nil {
-			return questions
-		}
+	for run := r.startRun(); run != nil; run = r.startRun() {
 		questions = append(questions, run.Message.Body)
 	}
+	return questions
 }
 
 // addressed lists the messages that address the agent's other clients.
@@ -61,8 +54,6 @@ func TestABacklogIsAppliedBeforeAgentsHearOfIt(t *testing.T) {
 	stop := posted("m9", "!stop")
 	toBridge := posted("m9", "@Signal Box: !stop")
 	toBridge.Mentions = []chat.Mention{{Text: "@Signal Box", UserID: "bot"}}
-	wordToBridge := posted("m9", "@Signal Box: cancel")
-	wordToBridge.Mentions = toBridge.Mentions
 	runs := []string{order.Text}
 	for name, c := range map[string]struct {
 		backlog events
@@ -82,13 +73,7 @@ func TestABacklogIsAppliedBeforeAgentsHearOfIt(t *testing.T) {
 		"stopped after its name":     {events{order, from("bob", posted("m9", "@helper !stop"))}, nil},
 		"stopped after the bridge's": {events{order, toBridge}, nil},
 		"stopped after a typo":       {events{order, posted("m9", "!sotp"), changed(chat.Edited, "m9", "!stop")}, nil},
-		"stopped in plain words":     {events{order, replied("m1", "m9", "Stop, please!")}, nil},
-		"cancelled by name":          {events{order, posted("m9", "@helper cancel")}, nil},
-		"cancelled at the bridge":    {events{order, wordToBridge}, nil},
-		"a word outside its thread":  {events{order, posted("m9", "cancel")}, nil},
-		"another's word outside":     {events{order, from("bob", posted("m9", "cancel"))}, runs},
-		"a word with the bare name":  {events{order, replied("m1", "m9", "no, stop the helper!")}, nil},
-		"a word to a colleague":      {events{order, replied("m1", "m9", "@bob stop")}, runs},
+		"a word stops nothing":       {events{order, posted("m9", "cancel")}, runs},
 		"struck out":                 {events{order, changed(chat.Edited, "m1", "~~"+order.Text+"~~")}, nil},
 		"all reset":                  {events{order, posted("m9", "!reset-all-agents")}, nil},
 		"asked after the stop":       {events{stop, order}, runs},
@@ -108,7 +93,7 @@ func TestABacklogIsAppliedBeforeAgentsHearOfIt(t *testing.T) {
 				scenario(t, func(r *rig) {
 					got := r.startRuns
 					if client == "stream" {
-						r.exec(`DELETE FROM room_runners`)
+						r.setMode(room.ModeClient)
 						got = r.addressed
 					}
 					r.link("ann", r.ann)
@@ -125,7 +110,7 @@ func TestABacklogIsAppliedBeforeAgentsHearOfIt(t *testing.T) {
 
 func TestSendersLearnWhatWasWithheld(t *testing.T) {
 	scenario(t, func(r *rig) {
-		r.exec(`DELETE FROM room_runners`)
+		r.setMode(room.ModeClient)
 		r.link("ann", r.ann)
 		r.deliver(chat.Batch{Events: []chat.Event{posted("m1", "@helper go"), posted("m2", "!stop"),
 			aged(time.Hour, posted("m3", "@helper now")), aged(time.Hour, posted("m4", "!compact @helper"))}})
@@ -178,37 +163,10 @@ func TestAnOrderAfterAStopInTheSameBacklogRuns(t *testing.T) {
 		r.link("ann", r.ann)
 		deploy := r.write("ann", "@helper deploy")
 		r.want(r.startRuns(), "deploy")
-		r.deliver(chat.Batch{Events: []chat.Event{aged(time.Minute, replied(deploy, "m1", "abort")),
+		r.deliver(chat.Batch{Events: []chat.Event{aged(time.Minute, replied(deploy, "m1", "!stop")),
 			aged(time.Minute, replied(deploy, "m2", "@helper roll back"))}})
 		r.want(r.inChannel(), "was asked to stop")
-		r.want(r.startRuns(), "roll back")
-	})
-}
-
-func TestAnObjectionInABacklogWithdrawsAScriptsOrder(t *testing.T) {
-	scenario(t, func(r *rig) {
-		r.link("ann", r.ann)
-		r.exec(`UPDATE room_runners SET needs_mention = 1`)
-		r.deliver(chat.Batch{Events: []chat.Event{aged(time.Minute, posted("m1", "@helper wipe")),
-			aged(time.Minute, replied("m1", "m2", "@helper don't run that"))}})
-		r.want(r.startRuns())
-		r.want(r.inChannel(), "because they objected")
-	})
-}
-
-func TestACancellationDoesNotRunAfterAnOrderThatWasDeletedOnItsWay(t *testing.T) {
-	scenario(t, func(r *rig) {
-		r.link("ann", r.ann)
-		r.exec(`UPDATE room_runners SET needs_mention = 1`)
-		r.deliver(chat.Batch{Events: []chat.Event{from("eve", changed(chat.Deleted, "m1", "")), posted("m2", "@helper stop nginx")}})
-		r.want(r.startRuns(), "stop nginx")
-	})
-	scenario(t, func(r *rig) {
-		r.link("ann", r.ann)
-		r.exec(`UPDATE room_runners SET needs_mention = 1`)
-		r.deliver(chat.Batch{Events: []chat.Event{changed(chat.Deleted, "m1", ""), posted("m2", "@helper cancel the reboot")}})
-		r.want(r.startRuns())
-		r.want(r.inChannel(), "put another word first")
+		r.want(r.orderStates(), "running stopped", "queued")
 	})
 }
 

@@ -94,10 +94,10 @@ func TestEditingAStoppedOrderSaysThatItStaysStopped(t *testing.T) {
 				prepare(r)
 				order := r.write("ann", "@helper restart db")
 				r.edit("ann", order, "@helper restart db1")
-				r.want(r.saidInChannel("does not start"))
+				r.want(r.saidInChannel("No agent starts"))
 				r.event("ann", chat.Event{ThreadID: order, Text: "!stop"})
 				r.edit("ann", order, "@helper restart db2")
-				r.want(r.saidInChannel("does not start"), "ask again in a new message")
+				r.want(r.saidInChannel("No agent starts"), "ask again in a new message")
 			})
 		})
 	}
@@ -109,7 +109,7 @@ func TestABareStopInABacklogWithdrawsEarlierOrdersToo(t *testing.T) {
 		r.write("ann", "@helper deploy web1")
 		r.write("ann", "@helper deploy web2")
 		r.deliver(chat.Batch{Events: []chat.Event{aged(time.Minute, posted("m3", "@helper deploy web3")), posted("m4", "!stop")}})
-		r.want(r.notices("withdrew 2"), "withdrew 2 queued messages")
+		r.want(r.notices("2 queued"), "helper will not start on 2 queued orders")
 		r.want(r.startRuns())
 	})
 }
@@ -139,6 +139,6 @@ func TestStopFromTheChannelTakesANameWithoutAt(t *testing.T) {
 		r.link("ann", r.ann)
 		r.write("ann", "@helper deploy web1")
 		r.write("ann", "!stop helper")
-		r.want(r.inChannel(), "helper was stopped", "helper was stopped")
+		r.want(r.inChannel(), "helper will not start on 1 queued order")
 	})
 }

@@ -135,7 +135,7 @@ func TestRestoreRunsAndDoublesNothing(t *testing.T) {
 		r.edit("U1", question, "@helper deploy it")
 		r.write("U1", "@helper new")
 		r.want(r.acts(), "new")
-		r.want(r.inChannel(), "outbox", "alert", "compact requested", "added @helper", "Fetched 2 earlier messages", "an edit starts no agent")
+		r.want(r.inChannel(), "outbox", "alert", "compact requested", "added @helper", "Fetched 2 earlier messages", "No agent starts on this edit")
 		r.want(r.column(`SELECT body FROM room_items WHERE body LIKE 'Fetched%'`), "an agent may already have handled them")
 		r.want(r.column(`SELECT code_hash FROM bridge_link_codes`))
 	})

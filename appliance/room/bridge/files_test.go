@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance/room"
 	"signalbox/appliance/room/bridge/chat"
 )
 
@@ -61,9 +60,8 @@ func TestAMessageBehindADownloadKeepsItsTime(t *testing.T) {
 		r.want(r.startRuns(), "migrate")
 		r.deliver(chat.Batch{Events: []chat.Event{withFile("slow", posted("m1", "the log")), replied(migrate, "m2", "@helper then switch")}})
 		pass(time.Second)
-		must(r.o.Timeline.PollRuns(ctx, r.helper, room.RunPoll{Starting: true, MaxTurns: 1, MaxAgeSeconds: 60}))
+		r.say(r.ann, "!stop @helper")
 		pass(time.Minute)
-		r.want(r.startRuns())
-		r.want(r.inChannel(), "was interrupted", "it was written before the last run failed")
+		r.want(r.orderStates(), "running stopped", "cancelled stopped")
 	})
 }

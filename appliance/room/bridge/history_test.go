@@ -7,7 +7,7 @@ import (
 	"signalbox/appliance/room/bridge/chat"
 )
 
-func TestRepliesToHistoryAndItsEditsGetAHint(t *testing.T) {
+func TestAnEditOfHistoryGetsAHint(t *testing.T) {
 	scenario(t, func(r *rig) {
 		r.link("ann", r.ann)
 		must(r.Update(ctx, r.admin, r.id, bridge.Change{Enabled: new(false)}))
@@ -20,14 +20,13 @@ func TestRepliesToHistoryAndItsEditsGetAHint(t *testing.T) {
 		r.event("ann", chat.Event{ThreadID: order, Text: "@Bob did you see this?"})
 		r.want(r.inChannel(), "is paused", "running again", "Fetched 2")
 
-		r.event("ann", chat.Event{ThreadID: order, Text: "now roll it back"})
 		r.edit("ann", order, "@helper deploy v2")
-		r.want(r.inChannel(), "is paused", "running again", "Fetched 2", "send it again with `@helper`. <"+order, "ask again in a new message. <"+order)
+		r.want(r.inChannel(), "is paused", "running again", "Fetched 2", "ask again in a new message. <"+order)
 		r.want(r.acts())
 
 		r.event("ann", chat.Event{ThreadID: order, Text: "@helper roll it back"})
 		r.event("ann", chat.Event{ThreadID: order, Text: "and report"})
-		r.want(r.inChannel()[5:])
+		r.want(r.inChannel()[4:])
 		r.want(r.acts(), "roll it back", "and report")
 	})
 }

@@ -59,7 +59,7 @@ func TestAConsoleMessageTakesNoUncheckedOrderAlong(t *testing.T) {
 		r.stall(true)
 		pass(time.Minute)
 		r.want(r.startRuns(), "from the console")
-		r.want(r.column(`SELECT state FROM room_runs ORDER BY item_no`), "running", "queued")
+		r.want(r.column(`SELECT state FROM room_orders ORDER BY item_no`), "running", "queued")
 	})
 }
 
@@ -101,7 +101,7 @@ func TestRunsAreHeldWhileTheirBridgeIsDisabled(t *testing.T) {
 		r.write("ann", "!stop @other")
 		r.enable(true)
 		r.want(r.startRuns(), "count orders", "from the console")
-		r.want(r.notices("stopped"), "helper was stopped by Ann Lee. 1 queued message was dropped.")
+		r.want(r.statuses(), "helper was stopped by Ann Lee before it began", "**Running**", "**Running**")
 	})
 }
 

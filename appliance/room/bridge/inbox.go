@@ -56,6 +56,15 @@ func (c *connection) handleAll(ctx context.Context, b chat.Batch) error {
 	if err != nil {
 		return err
 	}
+	if err := c.applyReactionsEarly(ctx, b.ChannelID, events); err != nil {
+		return err
+	}
+	last, held := lastCorrection(events), false
+	if last > 0 {
+		if held, err = c.holdOrders(ctx); err != nil {
+			return err
+		}
+	}
 	c.downloadsFailing = false
 	for i, e := range events {
 		stops = slices.DeleteFunc(stops, func(s laterStop) bool { return s.index < i })
@@ -67,6 +76,11 @@ func (c *connection) handleAll(ctx context.Context, b chat.Batch) error {
 		e.Age = max(e.Age, 0) + c.o.Clock.Elapsed() - fetchedAt // it may have waited for downloads
 		if err := c.handle(ctx, b.ChannelID, e, stops); err != nil {
 			return err
+		}
+		if held && i == last {
+			if err := c.update(ctx, func(tx *store.Tx) error { return c.markBehind(tx, c.bridge, false) }); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

@@ -14,7 +14,7 @@ import (
 
 // withoutRunner makes helper an agent whose clients read its events, and links Ann's account.
 func (r *rig) withoutRunner() {
-	r.exec(`DELETE FROM room_runners`)
+	r.setMode(room.ModeClient)
 	r.link("ann", r.ann)
 }
 
@@ -25,7 +25,7 @@ func TestABrokenPairEndsHeldRuns(t *testing.T) {
 		r.say(r.bob, "@helper from the console")
 		r.deliver(chat.Batch{Broken: "the account was kicked"})
 		r.want(r.startRuns(), "from the console")
-		r.want(r.notices("did not start"), "helper did not start on this message: the bridge stopped")
+		r.want(r.notices("did not start"), "helper did not start on this message: the channel was disconnected")
 	})
 }
 
@@ -223,7 +223,7 @@ func TestADeadBridgeHoldsBackNothingElse(t *testing.T) {
 	}{
 		"delivered before": {func(r *rig, _ string) { r.newClient().mentions() }, "count orders"},
 		"deleted":          {func(r *rig, id string) { r.remove("ann", id) }, room.DeletedBody},
-		"for a runner":     {func(r *rig, _ string) { r.exec(`INSERT INTO room_runners (room_agent_no) VALUES (?)`, r.helper.No) }, "count orders"},
+		"for a runner":     {func(r *rig, _ string) { r.setMode(room.ModeScript) }, "count orders"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			scenario(t, func(r *rig) {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/bridge/chat"
 	"signalbox/store"
@@ -19,6 +20,8 @@ type message struct {
 	authorID            string // "": the bridge
 	history, deleted    bool
 	editedAt, createdAt time.Time
+	orderID             uuid.UUID // of a status message, which has no item
+	statusDigest        string    // of its text; "": unknown
 }
 
 // editPart marks the record of an edit. It has no item, its rootID is the edited message, and its createdAt is when it was last applied.
@@ -27,12 +30,15 @@ const editPart = -1
 // A channel may have been paired with another room before, whose items must stay out of reach.
 const (
 	messageColumns = `SELECT m.external_id, m.root_id, coalesce(i.item_no, 0), m.thread_no, i.id, m.part, m.author_id, m.is_history,
-		m.is_deleted, m.edited_at, m.created_at FROM bridge_messages m `
+		m.is_deleted, m.edited_at, m.created_at, m.order_id, m.status_digest FROM bridge_messages m `
 	ofPair = ` LEFT JOIN room_items i ON i.item_no = m.item_no AND i.room_no = ? WHERE m.bridge_no = ? AND m.channel_id = ? AND `
 )
 
 func scanMessage(row *store.Row) (m message, err error) {
-	err = row.Scan(&m.id, &m.rootID, &m.itemNo, &m.threadNo, &m.itemID, &m.part, &m.authorID, &m.history, &m.deleted, &m.editedAt, &m.createdAt)
+	var orderID uuid.NullUUID
+	err = row.Scan(&m.id, &m.rootID, &m.itemNo, &m.threadNo, &m.itemID, &m.part, &m.authorID, &m.history, &m.deleted, &m.editedAt, &m.createdAt,
+		&orderID, &m.statusDigest)
+	m.orderID = orderID.UUID
 	return m, err
 }
 
@@ -55,14 +61,6 @@ func selectInOutsideThread(tx store.Reader, p Pair, rootID string) (message, err
 func selectLastInThread(tx store.Reader, p Pair, threadNo int64) (message, error) {
 	return queryMessage(tx, p, `INDEXED BY bridge_messages_thread`+ofPair+`m.thread_no = ? AND NOT m.is_deleted
 		ORDER BY m.item_no DESC, m.part LIMIT 1`, threadNo)
-}
-
-// hasDeletedUnseen reports whether the bridge has learned since a time that an account deleted a message that it never relayed.
-func hasDeletedUnseen(tx store.Reader, p Pair, authorID string, since time.Time) (has bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM bridge_messages INDEXED BY bridge_messages_item WHERE item_no IS NULL AND bridge_no = ?
-		AND channel_id = ? AND is_deleted AND part = 0 AND author_id = ? AND created_at > ?)`,
-		p.bridgeNo, p.Channel.ID, authorID, since).Scan(&has)
-	return has, err
 }
 
 func selectCopies(tx store.Reader, p Pair, itemNo int64) ([]message, error) {
@@ -98,22 +96,32 @@ func selectRecent(tx store.Reader, p Pair, limit int) ([]chat.Copy, error) {
 
 func putMessage(tx *store.Tx, p Pair, m message) error {
 	return exec(tx, `INSERT INTO bridge_messages (bridge_no, channel_id, external_id, root_id, item_no, thread_no, part, author_id,
-		is_history, is_deleted, edited_at, created_at) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
+		is_history, is_deleted, edited_at, created_at, order_id, status_digest) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
 		ON CONFLICT DO UPDATE SET is_deleted = max(is_deleted, excluded.is_deleted), edited_at = excluded.edited_at,
-			created_at = iif(part < 0, excluded.created_at, created_at)`,
-		p.bridgeNo, p.Channel.ID, m.id, m.rootID, store.OrNull(m.itemNo), m.threadNo, m.part, m.authorID, m.history, m.deleted, m.editedAt, tx.Now())
+			created_at = iif(part < 0, excluded.created_at, created_at), status_digest = excluded.status_digest`,
+		p.bridgeNo, p.Channel.ID, m.id, m.rootID, store.OrNull(m.itemNo), m.threadNo, m.part, m.authorID, m.history, m.deleted, m.editedAt, tx.Now(),
+		store.IDOrNull(m.orderID), m.statusDigest)
 }
 
 const entryColumns = `SELECT o.entry_no, o.key, o.action, coalesce(o.item_no, 0), i.id, o.part, o.advice, o.root_id, o.first_attempt_at,
-	o.rejection, o.created_at FROM bridge_outbox o LEFT JOIN room_items i USING (item_no) `
+	o.rejection, o.created_at, o.order_id FROM bridge_outbox o LEFT JOIN room_items i USING (item_no) `
 
 func scanEntry(row *store.Row) (e entry, err error) {
-	err = row.Scan(&e.no, &e.key, &e.action, &e.itemNo, &e.itemID, &e.part, &e.advice, &e.rootID, &e.firstAttempt, &e.rejection, &e.createdAt)
+	var orderID uuid.NullUUID
+	err = row.Scan(&e.no, &e.key, &e.action, &e.itemNo, &e.itemID, &e.part, &e.advice, &e.rootID, &e.firstAttempt, &e.rejection, &e.createdAt,
+		&orderID)
+	e.orderID = orderID.UUID
 	return e, err
 }
 
-func selectNextEntry(tx store.Reader, pairNo int64) (entry, error) {
-	return scanEntry(tx.QueryRow(entryColumns+`WHERE o.pair_no = ? AND o.rejection = '' ORDER BY o.entry_no LIMIT 1`, pairNo))
+// selectNextEntry lets all else go before a status. Of those, it takes only the entries up to a number.
+func selectNextEntry(tx store.Reader, pairNo, dueStatusNo int64) (entry, error) {
+	const waiting = entryColumns + `WHERE o.pair_no = ? AND o.rejection = '' AND `
+	e, err := scanEntry(tx.QueryRow(waiting+`o.action <> 'status' ORDER BY o.entry_no LIMIT 1`, pairNo))
+	if !fault.Is(err, fault.NotFound) {
+		return e, err
+	}
+	return scanEntry(tx.QueryRow(waiting+`o.entry_no <= ? ORDER BY o.entry_no LIMIT 1`, pairNo, dueStatusNo))
 }
 
 func selectEntries(tx store.Reader, itemNo int64) ([]entry, error) {
@@ -121,14 +129,15 @@ func selectEntries(tx store.Reader, itemNo int64) ([]entry, error) {
 }
 
 func countAhead(tx store.Reader, pairNo, entryNo int64) (n int, err error) {
-	err = tx.QueryRow(`SELECT count(*) FROM bridge_outbox WHERE pair_no = ? AND rejection = '' AND entry_no < ?`, pairNo, entryNo).Scan(&n)
+	err = tx.QueryRow(`SELECT count(*) FROM bridge_outbox WHERE pair_no = ? AND rejection = '' AND action <> 'status' AND entry_no < ?`,
+		pairNo, entryNo).Scan(&n)
 	return n, err
 }
 
 func insertEntry(tx *store.Tx, pairNo int64, e entry) error {
-	return exec(tx, `INSERT INTO bridge_outbox (pair_no, key, action, item_no, part, advice, root_id, created_at, first_attempt_at)
-		SELECT pair_no, ?2, ?3, ?4, ?5, ?6, ?7, ?8, iif(?9 AND doubt_until > ?8, doubt_since, NULL) FROM bridge_pairs WHERE pair_no = ?1`,
-		pairNo, e.key, string(e.action), store.OrNull(e.itemNo), e.part, e.advice, e.rootID, tx.Now(), e.repeatable)
+	return exec(tx, `INSERT INTO bridge_outbox (pair_no, key, action, item_no, part, advice, root_id, created_at, first_attempt_at, order_id)
+		SELECT pair_no, ?2, ?3, ?4, ?5, ?6, ?7, ?8, iif(?9 AND doubt_until > ?8, doubt_since, NULL), ?10 FROM bridge_pairs WHERE pair_no = ?1`,
+		pairNo, e.key, string(e.action), store.OrNull(e.itemNo), e.part, e.advice, e.rootID, tx.Now(), e.repeatable, store.IDOrNull(e.orderID))
 }
 
 func setFirstAttempt(tx *store.Tx, entryNo int64, at time.Time) error {

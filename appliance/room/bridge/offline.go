@@ -3,132 +3,137 @@ package bridge
 import (
 	"context"
 	"fmt"
-	"slices"
+	"time"
 
+	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/identity"
 	"signalbox/store"
 )
 
-// An agent still counts as online for a while after it has died, and may also die before it takes an order. So the waiting orders are
-// checked again and again, not only when they arrive.
+// No transaction records that an agent has gone offline, so what waits for agents is checked again and again. An order's status
+// says it, and the mention of a Switch client gets a hint.
 
-// strandedOrder is a message that waits for agents which are offline, and whose sender has not been told so.
-type strandedOrder struct {
-	message
-	agents []*room.Agent
+const refreshInterval = 15 * time.Second
+
+// offlineAgents has a sentence for each, by number.
+type offlineAgents map[int64]string
+
+// readOffline reads the agents anew, since a cast does not follow their owners.
+func (c *connection) readOffline(ctx context.Context, roomNo int64) (offlineAgents, error) {
+	agents, err := c.o.Timeline.Offline(ctx, roomNo)
+	if err != nil || len(agents) == 0 {
+		return nil, err
+	}
+	offline := offlineAgents{}
+	return offline, c.o.Store.View(ctx, func(tx store.Reader) error {
+		for _, agent := range agents {
+			now, err := identity.AgentByID(tx, agent.ID)
+			if store.NoRowIsZero(err) != nil {
+				return err
+			}
+			offline[agent.No] = agent.Name + " is offline right now."
+			if now.Suspended {
+				offline[agent.No] = agent.Name + " cannot connect, because its owner is disabled or is a guest. Ask an admin."
+			}
+		}
+		return nil
+	})
 }
 
-// hintID is recorded among the messages, so that a restart repeats no hint.
-func (o strandedOrder) hintID(agent *room.Agent) string {
-	return fmt.Sprintf("%s waits for %s", o.id, agent.ID)
+// refreshAll runs until ctx ends.
+func (c *connection) refreshAll(ctx context.Context) {
+	loop.Every(ctx, c.o.Clock, refreshInterval, refreshInterval, func() {
+		for _, p := range c.bridge.Pairs {
+			_ = c.refresh(ctx, p) // the next turn repeats it
+		}
+	})
 }
 
-// reportOffline takes the writer only if a hint is due.
-func (c *connection) reportOffline(ctx context.Context, p Pair) error {
-	offline, err := c.o.Timeline.Offline(ctx, p.Room.No)
-	if err != nil || len(offline) == 0 {
+// refresh takes the writer only if something is to be said.
+func (c *connection) refresh(ctx context.Context, p Pair) error {
+	offline, err := c.readOffline(ctx, p.Room.No)
+	if err != nil {
 		return err
 	}
-	var due []strandedOrder
+	var stale []room.Order
+	var hints []offlineHint
 	err = c.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		due, err = c.strandedOrders(tx, p, offline)
+		if stale, err = staleStatuses(tx, p, offline, tx.Now()); err != nil {
+			return err
+		}
+		hints, err = c.dueHints(tx, p, offline)
 		return err
 	})
-	if err != nil || len(due) == 0 {
+	if err != nil || len(stale)+len(hints) == 0 {
 		return err
 	}
 	return c.inPair(ctx, p.Channel.ID, func(tx *store.Tx, p Pair) error {
-		due, err := c.strandedOrders(tx, p, offline) // again, since an agent may have taken its order meanwhile
-		for i := 0; i < len(due) && err == nil; i++ {
-			err = c.queueOfflineHint(tx, p, due[i])
+		hints, err := c.dueHints(tx, p, offline) // again, since an agent may have got its mention meanwhile
+		for i := 0; i < len(hints) && err == nil; i++ {
+			err = c.queueHint(tx, p, hints[i])
+		}
+		for i := 0; i < len(stale) && err == nil; i++ {
+			err = c.OrderChanged(tx, stale[i])
 		}
 		return err
 	})
 }
 
-// strandedOrders lets a sender's oldest waiting order to an agent stand for their later ones in its thread.
-func (c *connection) strandedOrders(tx store.Reader, p Pair, offline []*room.Agent) (due []strandedOrder, err error) {
-	waiting, err := c.o.Timeline.WaitingOrders(tx, p.Room.No)
-	if err != nil || p.archived {
+// offlineHint is for a mention that waits. Its id is recorded among the messages, so that a restart repeats none.
+type offlineHint struct {
+	mention  message
+	id, text string
+}
+
+// dueHints lets a sender's oldest waiting mention of an agent stand for their later ones in its thread.
+func (c *connection) dueHints(tx store.Reader, p Pair, offline offlineAgents) (due []offlineHint, err error) {
+	if len(offline) == 0 || p.archived {
+		return nil, nil
+	}
+	waiting, err := c.o.Timeline.WaitingMentions(tx, p.Room.No)
+	if err != nil {
 		return nil, err
 	}
 	type conversation struct {
-		threadNo int64
-		authorID string
+		agentNo, threadNo int64
+		authorID          string
 	}
-	for _, agent := range offline {
-		seen := map[conversation]bool{}
-		for _, w := range waiting {
-			if w.AgentNo != agent.No {
-				continue
-			}
-			m, err := selectOriginal(tx, p, w.ItemNo)
-			if err != nil {
-				return nil, err
-			}
-			if m.id == "" || seen[conversation{m.threadNo, m.authorID}] {
-				continue
-			}
-			seen[conversation{m.threadNo, m.authorID}] = true
-			hint, err := selectMessage(tx, p, strandedOrder{message: m}.hintID(agent))
-			if err != nil {
-				return nil, err
-			}
-			if hint.id == "" {
-				due = addStranded(due, m, agent)
-			}
+	seen := map[conversation]bool{}
+	for _, w := range waiting {
+		m, err := selectOriginal(tx, p, w.ItemNo)
+		if err != nil {
+			return nil, err
+		}
+		key := conversation{w.AgentNo, m.threadNo, m.authorID}
+		if offline[w.AgentNo] == "" || m.id == "" || seen[key] {
+			continue
+		}
+		seen[key] = true
+		hint := offlineHint{m, fmt.Sprintf("%s waits for %d", m.id, w.AgentNo), offline[w.AgentNo] + " Your message is queued."}
+		given, err := selectMessage(tx, p, hint.id)
+		if err != nil {
+			return nil, err
+		}
+		if given.id == "" {
+			due = append(due, hint)
 		}
 	}
 	return due, nil
 }
 
-func addStranded(orders []strandedOrder, m message, agent *room.Agent) []strandedOrder {
-	at := slices.IndexFunc(orders, func(o strandedOrder) bool { return o.id == m.id })
-	if at < 0 {
-		return append(orders, strandedOrder{m, []*room.Agent{agent}})
-	}
-	orders[at].agents = append(orders[at].agents, agent)
-	return orders
-}
-
-func (c *connection) queueOfflineHint(tx *store.Tx, p Pair, order strandedOrder) error {
-	for _, agent := range order.agents {
-		if err := putMessage(tx, p, message{id: order.hintID(agent), rootID: order.rootID}); err != nil {
-			return err
-		}
-	}
-	text, err := describeOffline(tx, order.agents)
-	if err != nil {
+func (c *connection) queueHint(tx *store.Tx, p Pair, hint offlineHint) error {
+	m := hint.mention
+	if err := putMessage(tx, p, message{id: hint.id, rootID: m.rootID}); err != nil {
 		return err
 	}
-	sender, err := selectAccount(tx, p.Room.No, order.authorID)
+	sender, err := selectAccount(tx, p.Room.No, m.authorID)
 	if err != nil {
 		return store.NoRowIsZero(err)
 	}
-	due, err := markAdvised(tx, sender.no, order.id, text, sender.adviceLimit())
+	due, err := markAdvised(tx, sender.no, m.id, hint.text, sender.adviceLimit())
 	if err != nil || !due {
 		return err
 	}
-	return c.enqueue(tx, p, entry{action: actionAdvise, advice: text, rootID: order.rootID})
-}
-
-// describeOffline says why an agent is offline if waiting will not help. It reads that anew, since a cast does not follow owners.
-func describeOffline(tx store.Reader, offline []*room.Agent) (string, error) {
-	var names, suspended []string
-	for _, agent := range offline {
-		now, err := identity.AgentByID(tx, agent.ID)
-		if store.NoRowIsZero(err) != nil {
-			return "", err
-		}
-		names = append(names, agent.Name)
-		if now.Suspended {
-			suspended = append(suspended, agent.Name)
-		}
-	}
-	text := "Offline right now: " + listAgents(names) + ". Your message is queued."
-	if len(suspended) > 0 {
-		text += " " + listAgents(suspended) + " cannot connect, because the owner is disabled or is a guest. Ask an admin."
-	}
-	return text, nil
+	return c.enqueue(tx, p, entry{action: actionAdvise, advice: hint.text, rootID: m.rootID})
 }

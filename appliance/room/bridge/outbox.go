@@ -21,10 +21,8 @@ const (
 	actionEdit   action = "edit"
 	actionDelete action = "delete"
 	actionAdvise action = "advise"
+	actionStatus action = "status"
 )
-
-// quietAdvice is the part of advice that is to notify no phone.
-const quietAdvice = -1
 
 // entry is a row of the outbox. Its item is read only when it is sent.
 type entry struct {
@@ -33,7 +31,8 @@ type entry struct {
 	action         action
 	itemNo         int64
 	itemID         uuid.NullUUID
-	part           int // 0: the text; else the number of a file, or quietAdvice
+	orderID        uuid.UUID // of a status
+	part           int       // 0: the text; else the number of a file
 	advice, rootID string
 	firstAttempt   time.Time
 	rejection      string

@@ -30,12 +30,13 @@ func TestGuestsStartNothingUnlessAllowed(t *testing.T) {
 		r.refused(r.AllowGuests(ctx, r.helper, r.id, r.helper.ID, true), "only the owner")
 		ok(r.AllowGuests(ctx, r.ann, r.id, r.helper.ID, true))
 		try()
+		r.want(r.acts(), "hers", "mention", "follow-up", "added @helper", "!compact")
 		ok(r.AllowGuests(ctx, r.ann, r.id, r.helper.ID, false))
 		try()
 		ok(r.AllowGuests(ctx, r.ann, r.id, r.helper.ID, true))
 		r.exec(`UPDATE room_agents SET owner_no = ?`, r.bob.No)
 		try()
-		r.want(r.acts(), "hers", "mention", "follow-up", "edit", "!compact")
+		r.want(r.acts(), "hers", "!compact") // the revocation has ended their orders
 	})
 }
 

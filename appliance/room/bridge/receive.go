@@ -50,6 +50,8 @@ func (c *connection) handle(ctx context.Context, channelID string, e chat.Event,
 			return a.delete(ctx, tx)
 		case e.Kind == chat.FileDeleted:
 			return a.deleteFile(ctx, tx)
+		case e.Kind == chat.StopReaction:
+			return a.react(tx)
 		case a.known.id != "":
 			return nil
 		case e.Kind == chat.Removed:
@@ -87,7 +89,7 @@ func (a *arrival) read(tx *store.Tx) (err error) {
 	if a.cast, err = a.c.o.Timeline.Cast(tx, a.pair.Room.No); err != nil {
 		return err
 	}
-	if a.Kind == chat.Posted && a.known.id == "" {
+	if a.Kind == chat.Posted && a.known.id == "" || a.Kind == chat.StopReaction {
 		a.Sender.Name = displayName(a.Sender.Name)
 		if err := putAccount(tx, a.pair.bridgeNo, a.Sender, guestName(a.c.title, a.Sender)); err != nil {
 			return err
@@ -109,8 +111,12 @@ func (a *arrival) mayCommand(name string) bool {
 
 func (a *arrival) senderMayCommand(name string) bool {
 	_, _, forAgents := room.AgentCommand(name)
-	welcome := slices.ContainsFunc(a.cast.Members, func(m room.Member) bool { return m.Agent.AllowsBridgeGuests })
-	return !a.Sender.Bot && !a.account.barred() && (a.account.actsAsUser || forAgents && welcome)
+	forAgents = forAgents || name == room.CommandGo || name == room.CommandAgain
+	return !a.Sender.Bot && !a.account.barred() && (a.account.actsAsUser || forAgents && a.welcomesGuests())
+}
+
+func (a *arrival) welcomesGuests() bool {
+	return slices.ContainsFunc(a.cast.Members, func(m room.Member) bool { return m.Agent.AllowsBridgeGuests })
 }
 
 // draft returns nil if there is nothing to post.
@@ -125,12 +131,8 @@ func (a *arrival) draft(tx *store.Tx) (*timeline.Draft, error) {
 	if err := setGuest(tx, a.pair.Room.No, a.account.no, !a.account.actsAsUser); err != nil {
 		return nil, err
 	}
-	delay, err := a.delay(tx, body)
-	if err != nil {
-		return nil, err
-	}
 	d := &timeline.Draft{Actor: a.actor, RoomID: a.pair.Room.ID, Body: body,
-		Relay: timeline.Relay{Passive: a.passive(), Delay: delay, Answered: a.stoppedEarlier(), Stored: a.stored, Ignored: a.adviseGuest}}
+		Relay: timeline.Relay{Passive: a.passive(), Delay: a.delay(tx.Now()), Answered: a.stoppedEarlier(), Stored: a.stored, Ignored: a.adviseGuest}}
 	if a.Unreadable != "" {
 		d.Relay = timeline.Relay{Passive: true, Stored: a.stored}
 	}
@@ -166,8 +168,8 @@ func (a *arrival) post(ctx context.Context, d timeline.Draft) error {
 		return err
 	}
 	// Connections cannot be read inside the message's transaction.
-	if len(posted.Statuses) > 0 {
-		if err := a.c.reportOffline(ctx, a.pair); err != nil {
+	if len(posted.Statuses) > len(posted.Orders) {
+		if err := a.c.refresh(ctx, a.pair); err != nil {
 			return err
 		}
 	}
@@ -251,15 +253,11 @@ func (a *arrival) edit(tx *store.Tx) (bool, error) {
 	if err != nil || editedHere && a.At.Equal(m.editedAt) { // a repeated event must not bring erased text back
 		return false, err
 	}
-	delay, err := a.delay(tx, body)
-	if err != nil {
-		return false, err
-	}
 	addressed := false
 	if a.passive() || m.history {
 		_, err = a.c.o.Timeline.Reword(tx, it, body)
 	} else {
-		_, addressed, err = a.c.o.Timeline.EditDelayed(tx, it, body, delay)
+		_, addressed, err = a.c.o.Timeline.EditDelayed(tx, it, body, a.delay(tx.Now()))
 	}
 	if err != nil {
 		return false, err

@@ -5,6 +5,7 @@ import (
 	"context"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -49,7 +50,8 @@ type rig struct {
 	stop        func()
 	mediaDir    string
 	people      *identity.Identity
-	offline     atomic.Bool // of all agents
+	mode        room.OrderMode // of helper
+	offline     atomic.Bool    // of all agents
 
 	admin, ann, bob, helper room.Actor
 	room                    room.Room
@@ -107,7 +109,8 @@ func (r *rig) build(options ...storetest.Option) *identity.Identity {
 	connections := connection.New(people, connection.Options{Clock: clk})
 	r.feed, r.connections = events, connections
 	log := timeline.New(r.db, events, presence{connections, &r.offline}, hub, timeline.Options{MaxBody: 1000,
-		Appending: func(tx *store.Tx, in *room.Room, it room.Item) error { return r.Appending(tx, in, it) },
+		Appending:    func(tx *store.Tx, in *room.Room, it room.Item) error { return r.Appending(tx, in, it) },
+		OrderChanged: func(tx *store.Tx, o room.Order) error { return r.OrderChanged(tx, o) },
 		CaughtUp: func(ctx context.Context, agentNo, roomNo int64) (bool, error) {
 			return r.CaughtUp(ctx, agentNo, roomNo)
 		},
@@ -137,7 +140,7 @@ func (r *rig) populate(people *identity.Identity) {
 	profile.Commands.Compact = room.CapabilityAlways
 	r.helper = must(people.Register(ctx, identity.RegistrantOf(ann), identity.NewAgent{Name: "helper", Profile: profile})).Agent.Actor()
 	r.exec(`UPDATE room_agents SET policy = NULL`)
-	r.exec(`INSERT INTO room_runners (room_agent_no) VALUES (?)`, r.helper.No)
+	r.setMode(room.ModeConversation)
 	r.room = r.newRoom(directory.NewRoom{Name: "ops", People: []directory.Introduction{{PersonID: r.bob.ID}}})
 }
 
@@ -255,11 +258,13 @@ func (r *rig) inRoom() []string {
 		LEFT JOIN room_items t ON t.item_no = i.thread_root_no WHERE i.kind <> 'room_join' ORDER BY i.item_no`)[1:]
 }
 
-// inChannel lists the bridge's posts, as "sender: text <thread>".
+// inChannel lists the bridge's posts other than statuses, as "sender: text <thread>".
 func (r *rig) inChannel() (lines []string) {
 	synctest.Wait()
 	for _, m := range r.outside.sent() {
-		lines = append(lines, m.SenderName+": "+m.Text+" <"+m.ThreadID+">")
+		if !isStatus(m.Text) {
+			lines = append(lines, m.SenderName+": "+m.Text+" <"+m.ThreadID+">")
+		}
 	}
 	return lines
 }
@@ -267,7 +272,7 @@ func (r *rig) inChannel() (lines []string) {
 // acts lists the texts that started a run, addressed the agent or were commands.
 func (r *rig) acts() []string {
 	return r.column(`SELECT body FROM room_items WHERE kind = 'command' OR item_no IN
-		(SELECT item_no FROM room_runs WHERE started_at IS NOT NULL OR aborted_at IS NULL
+		(SELECT item_no FROM room_orders WHERE started_at IS NOT NULL OR ended_at IS NULL
 		UNION SELECT item_no FROM room_events_unrolled WHERE flag) ORDER BY item_no`)
 }
 
@@ -294,4 +299,29 @@ func (r *rig) notOnDisk(text string) {
 			r.t.Errorf("%q is in the database%s", text, suffix)
 		}
 	}
+}
+
+// postID is the channel's id of the bridge's first post with the text.
+func (r *rig) postID(text string) string {
+	r.inChannel()
+	r.outside.mu.Lock()
+	defer r.outside.mu.Unlock()
+	return strconv.Itoa(slices.IndexFunc(r.outside.posts, func(m chat.Outgoing) bool { return strings.Contains(m.Text, text) }))
+}
+
+// pushed lists the bridge's posts that notify a phone.
+func (r *rig) pushed() (texts []string) {
+	r.inChannel()
+	for _, m := range r.outside.sent() {
+		if !m.Quiet {
+			texts = append(texts, m.Text)
+		}
+	}
+	return texts
+}
+
+func (r *rig) alert(n timeline.Notification) {
+	n.ID, n.RoomID = uuid.New(), r.room.ID
+	r.update(func(tx *store.Tx) error { return r.o.Timeline.Notify(tx, r.ann, n) })
+	r.inChannel()
 }

@@ -136,7 +136,7 @@ func (s *Service) connect(ctx context.Context, b Bridge) *connection {
 		for _, p := range b.Pairs {
 			c.work.Go(func() { c.sendAll(ctx, p) })
 		}
-		c.work.Go(func() { c.reportProgress(ctx) })
+		c.work.Go(func() { c.refreshAll(ctx) })
 	})
 	c.work.Go(func() { c.receiveAll(ctx) })
 	return c

@@ -26,7 +26,9 @@ type delivery struct {
 	entry
 	pair   Pair
 	item   room.Item
-	copies []message // that are still in the channel
+	copies []message  // that are still in the channel
+	order  room.Order // of a status; zero if nothing is to be sent
+	status message    // that the channel has of the order
 	out    chat.Outgoing
 	// rootless is set if the thread's root is not known to be in the channel, so that the service may refuse a reply.
 	rootless bool
@@ -36,24 +38,55 @@ type delivery struct {
 func (c *connection) sendAll(ctx context.Context, p Pair) {
 	queued := c.o.Hub.Watch(outboxKey{p.no})
 	defer queued.Stop()
+	var statuses statusTimer
 	for failures := 0; ctx.Err() == nil; {
-		found, err := c.sendNext(ctx, p)
-		switch {
-		case err != nil:
-			loop.Sleep(ctx, c.o.Clock, max(pauses.Delay(failures), retryAfter(err)))
-			failures++
-		case found:
-			failures = 0
-		default:
-			loop.Wait(ctx, c.o.Clock, nil, queued.C(), nil)
+		found, err := c.sendNext(ctx, p, statuses.dueNo)
+		if err == nil && !found {
+			err = c.awaitEntry(ctx, p, &statuses, queued.C())
 		}
+		if err == nil {
+			failures = 0
+			continue
+		}
+		loop.Sleep(ctx, c.o.Clock, max(pauses.Delay(failures), retryAfter(err)))
+		failures++
 	}
 }
 
-func (c *connection) sendNext(ctx context.Context, p Pair) (found bool, err error) {
+// statusTimer has the status entries up to waitingNo become due together.
+type statusTimer struct {
+	dueNo, waitingNo int64
+	dueAt            time.Duration // by the clock's Elapsed
+}
+
+// awaitEntry returns when the outbox has a new entry, or statuses have waited long enough.
+func (c *connection) awaitEntry(ctx context.Context, p Pair, statuses *statusTimer, queued <-chan struct{}) error {
+	if statuses.waitingNo == 0 {
+		err := c.o.Store.View(ctx, func(tx store.Reader) (err error) {
+			statuses.waitingNo, err = selectLastStatusEntry(tx, p.no, statuses.dueNo)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		statuses.dueAt = c.o.Clock.Elapsed() + statusDelay
+	}
+	var due <-chan time.Time
+	if statuses.waitingNo != 0 {
+		timer := c.o.Clock.NewTimer(statuses.dueAt - c.o.Clock.Elapsed())
+		defer timer.Stop()
+		due = timer.C()
+	}
+	if loop.Wait(ctx, c.o.Clock, due, queued, nil) {
+		statuses.dueNo, statuses.waitingNo = statuses.waitingNo, 0
+	}
+	return nil
+}
+
+func (c *connection) sendNext(ctx context.Context, p Pair, dueStatusNo int64) (found bool, err error) {
 	var d *delivery
 	err = c.update(ctx, func(tx *store.Tx) (err error) {
-		d, err = c.claim(ctx, tx, p)
+		d, err = c.claim(ctx, tx, p, dueStatusNo)
 		return err
 	})
 	if err != nil || d == nil {
@@ -71,11 +104,11 @@ func (c *connection) sendNext(ctx context.Context, p Pair) (found bool, err erro
 }
 
 // claim reads the next entry and records its first attempt. It returns nil if nothing is to be sent.
-func (c *connection) claim(ctx context.Context, tx *store.Tx, p Pair) (*delivery, error) {
+func (c *connection) claim(ctx context.Context, tx *store.Tx, p Pair, dueStatusNo int64) (*delivery, error) {
 	if _, err := selectCurrentPair(tx, c.bridge, p.Channel.ID); err != nil {
 		return nil, store.NoRowIsZero(err)
 	}
-	e, err := selectNextEntry(tx, p.no)
+	e, err := selectNextEntry(tx, p.no, dueStatusNo)
 	if fault.Is(err, fault.NotFound) {
 		return nil, setPairError(tx, p.no, "")
 	}
@@ -83,9 +116,12 @@ func (c *connection) claim(ctx context.Context, tx *store.Tx, p Pair) (*delivery
 		err = setFirstAttempt(tx, e.no, tx.Now())
 	}
 	d := &delivery{entry: e, pair: p, out: chat.Outgoing{Key: e.key, FirstAttempt: e.firstAttempt, ChannelID: p.Channel.ID,
-		ThreadID: e.rootID, SenderName: room.Platform().Name, Text: e.advice, Quiet: e.part == quietAdvice}}
+		ThreadID: e.rootID, SenderName: room.Platform().Name, Text: e.advice}}
 	if err != nil || e.action == actionAdvise {
 		return d, err
+	}
+	if e.action == actionStatus {
+		return d, d.locateStatus(tx)
 	}
 	if d.item, err = timeline.ItemByID(tx, e.itemID.UUID); err != nil {
 		return nil, err
@@ -103,16 +139,21 @@ func (d *delivery) locate(tx store.Reader) error {
 	if err != nil || d.item.ThreadNo == 0 && d.action == actionSend {
 		return err
 	}
-	last, err := selectLastInThread(tx, d.pair, cmp.Or(d.item.ThreadNo, d.itemNo))
+	err = d.locateThread(tx, cmp.Or(d.item.ThreadNo, d.itemNo))
+	if err == nil && d.action == actionSend && d.out.ThreadID != "" {
+		d.out.InChannel, err = timeline.AsksForApproval(tx, d.item)
+	}
+	return err
+}
+
+func (d *delivery) locateThread(tx store.Reader, threadNo int64) error {
+	last, err := selectLastInThread(tx, d.pair, threadNo)
 	if err != nil || last.id == "" {
 		return err
 	}
 	d.out.ThreadID = last.rootID
 	root, err := selectMessage(tx, d.pair, last.rootID)
 	d.rootless = root.id == "" || root.deleted
-	if err == nil && d.action == actionSend {
-		d.out.InChannel, err = timeline.AsksForApproval(tx, d.item)
-	}
 	return err
 }
 
@@ -166,6 +207,8 @@ func (c *connection) deliver(ctx context.Context, d *delivery) (id string, err e
 	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()
 	switch d.action {
+	case actionStatus:
+		return c.sendStatus(ctx, d)
 	case actionDelete:
 		return "", c.deleteCopies(ctx, d)
 	case actionEdit:
@@ -179,6 +222,10 @@ func (c *connection) deliver(ctx context.Context, d *delivery) (id string, err e
 		// No service lets the bridge edit what a person wrote there.
 		d.out.Text = "*(edited in Signalbox)*\n\n" + d.out.Text
 	}
+	return c.send(ctx, d)
+}
+
+func (c *connection) send(ctx context.Context, d *delivery) (id string, err error) {
 	id, err = c.service.Send(ctx, d.out)
 	if d.rootless && errors.Is(err, chat.ErrRejected) {
 		d.out.ThreadID = ""
@@ -217,6 +264,10 @@ func (c *connection) settle(tx *store.Tx, d *delivery, id string, result error) 
 		return c.reject(tx, d, result)
 	case result != nil:
 		return setPairError(tx, p.no, describe(result))
+	case d.action == actionStatus && id == "":
+		return deleteEntry(tx, d.no)
+	case d.action == actionStatus:
+		err = c.settleStatus(tx, d, id)
 	case id != "":
 		err = putMessage(tx, p, message{id: id, rootID: cmp.Or(d.out.ThreadID, id), itemNo: d.itemNo,
 			threadNo: cmp.Or(d.item.ThreadNo, d.itemNo), part: d.part})
@@ -244,7 +295,7 @@ func (c *connection) settleRateLimit(tx *store.Tx, d *delivery) error {
 
 func (c *connection) reject(tx *store.Tx, d *delivery, reason error) error {
 	c.count(tx, "rejected")
-	if d.action == actionAdvise {
+	if d.action == actionAdvise || d.action == actionStatus {
 		return deleteEntry(tx, d.no)
 	}
 	if err := rejectEntry(tx, d.no, describe(reason)); err != nil {

@@ -27,6 +27,7 @@ type service struct {
 	posts   []chat.Outgoing // by id; the text of a file is its content
 	faults  []error         // of the next calls
 	current chat.Event      // of any message; zero if it cannot be had
+	edits   int
 	down    bool
 	stalled bool // nothing arrives, not even an error
 	changed chan struct{}
@@ -141,7 +142,10 @@ func (s *service) Edit(_ context.Context, id string, m chat.Outgoing) error {
 	if err != nil {
 		return fmt.Errorf("%w: not your message", chat.ErrRejected)
 	}
-	return s.call(func() { s.posts[i].Text = m.Text })
+	return s.call(func() {
+		s.posts[i].Text = m.Text
+		s.edits++
+	})
 }
 
 func (s *service) Delete(ctx context.Context, _, id string) error {

@@ -3,6 +3,7 @@ package bridge_test
 import (
 	"testing"
 
+	"signalbox/appliance/room"
 	"signalbox/appliance/room/bridge/chat"
 )
 
@@ -25,7 +26,7 @@ func TestQueuedOrdersEndWithTheirSendersAccess(t *testing.T) {
 				scenario(t, func(r *rig) {
 					got := r.startRuns
 					if client == "stream" {
-						r.exec(`DELETE FROM room_runners`)
+						r.setMode(room.ModeClient)
 						got = r.addressed
 					}
 					r.link("bob", r.bob)

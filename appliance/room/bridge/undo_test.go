@@ -45,7 +45,7 @@ func TestADeletedEditDoesNotStayInForce(t *testing.T) {
 				r.want(r.inRoom()[:1], c.text)
 				r.want(r.startRuns(), c.runs...)
 				if c.runs == nil {
-					r.want(r.inChannel(), "withdrawn before helper got it")
+					r.want(r.statuses(), "did not start on this message: the message was edited")
 				}
 			})
 		})

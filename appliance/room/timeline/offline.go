@@ -37,25 +37,16 @@ func (t *Timeline) Offline(ctx context.Context, roomNo int64) (agents []*room.Ag
 	return agents, nil
 }
 
-// WaitingOrder is a message from a bridge's channel that an agent has not got yet.
-type WaitingOrder struct{ ItemNo, AgentNo int64 }
+// WaitingMention is a message from a bridge's channel that a Switch client has not got yet.
+type WaitingMention struct{ ItemNo, AgentNo int64 }
 
-// WaitingOrders lists those of a room. Each agent's orders in a thread come oldest first.
-func (t *Timeline) WaitingOrders(tx store.Reader, roomNo int64) (orders []WaitingOrder, err error) {
-	open, err := selectOpenOrders(tx, roomNo, 0, 0)
-	if err != nil {
-		return nil, err
-	}
-	for _, o := range open {
-		if o.State == room.OrderQueued && !o.writtenAt.IsZero() {
-			orders = append(orders, WaitingOrder{o.MessageNo, o.AgentNo})
-		}
-	}
+// WaitingMentions lists those of a room. Each agent's mentions in a thread come oldest first.
+func (t *Timeline) WaitingMentions(tx store.Reader, roomNo int64) (waiting []WaitingMention, err error) {
 	mentions, err := selectBridgedMentionsIn(tx, roomNo)
 	for _, m := range mentions {
 		if !m.delivered && !m.answered && !t.presence.Delivered(m.agentNo, m.sequence) {
-			orders = append(orders, WaitingOrder{m.orderNo, m.agentNo})
+			waiting = append(waiting, WaitingMention{m.orderNo, m.agentNo})
 		}
 	}
-	return orders, err
+	return waiting, err
 }

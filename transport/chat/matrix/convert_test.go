@@ -22,12 +22,12 @@ func TestMessagesAsClientsSendThem(t *testing.T) {
 	const formatted = `"format":"org.matrix.custom.html","formatted_body":`
 	photo := []chat.File{{Handle: "mxc://x/1", Name: "a.jpg"}}
 	for content, want := range map[string]chat.Event{
-		`"body":"yes",` + reply:                              {Text: "yes", ThreadID: "$q", RepliesTo: "$q"},
-		`"body":"> <@b:x> @triage go\n> on\n\nyes",` + reply: {Text: "yes", ThreadID: "$q", RepliesTo: "$q"},
-		`"body":"> mine\n\nyes",` + reply:                    {Text: "\\> mine\n\nyes", ThreadID: "$q", RepliesTo: "$q"},
-		formatted + `"<mx-reply><blockquote><a href='https://matrix.to/#/@b:x'>b</a><br>@triage</blockquote></mx-reply>yes",` + reply: {Text: "yes", ThreadID: "$q", RepliesTo: "$q"},
+		`"body":"yes",` + reply:                              {Text: "yes", ThreadID: "$q"},
+		`"body":"> <@b:x> @triage go\n> on\n\nyes",` + reply: {Text: "yes", ThreadID: "$q"},
+		`"body":"> mine\n\nyes",` + reply:                    {Text: "\\> mine\n\nyes", ThreadID: "$q"},
+		formatted + `"<mx-reply><blockquote><a href='https://matrix.to/#/@b:x'>b</a><br>@triage</blockquote></mx-reply>yes",` + reply: {Text: "yes", ThreadID: "$q"},
 
-		`"body":"yes","m.relates_to":{"rel_type":"m.thread","event_id":"$r","m.in_reply_to":{"event_id":"$q"}}`:                        {Text: "yes", ThreadID: "$r", RepliesTo: "$q"},
+		`"body":"yes","m.relates_to":{"rel_type":"m.thread","event_id":"$r","m.in_reply_to":{"event_id":"$q"}}`:                        {Text: "yes", ThreadID: "$r"},
 		`"body":"yes","m.relates_to":{"rel_type":"m.thread","event_id":"$r","is_falling_back":true,"m.in_reply_to":{"event_id":"$q"}}`: {Text: "yes", ThreadID: "$r"},
 
 		formatted + `"<a href='https://matrix.to/#/%40ann%3Ax'>ann</a>: hi"`:   {Text: "@ann: hi", Mentions: ann},

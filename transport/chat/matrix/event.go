@@ -126,9 +126,6 @@ func (e event) convert() (out chat.Event, ok bool) {
 	default:
 		out.ThreadID = c.Relation.ReplyTo.ID
 	}
-	if !c.Relation.FallingBack { // or it only names the thread's last message, for clients without threads
-		out.RepliesTo = c.Relation.ReplyTo.ID
-	}
 	out.Text, out.Mentions = c.markdown(out.ThreadID != "")
 	if c.URL != "" {
 		out.Files = []chat.File{{Handle: c.URL, Name: cmp.Or(c.Filename, c.Body, "file"), MediaType: c.Info.MediaType, Size: max(c.Info.Size, 0)}}

@@ -120,7 +120,6 @@ type Event struct {
 	EditID    string        // of an edit at an EditDeleter; the deletion of the edit has it as MessageID
 	FileID    string        // of a deleted file
 	ThreadID  string        // the thread's root, or the message that it replies to
-	RepliesTo string        // the message that its sender chose to answer, at a service that can say so
 	Sender    User          // who did it: the bridge must check that an edit is the author's
 	At        time.Time     // by the service's clock
 	Age       time.Duration // how long ago that was, measured so that the two clocks need not agree
