@@ -27,7 +27,7 @@ var (
 		Name: "room_agent_failing", Level: Failing, Scope: Room, Of: "room", Trigger: "room_agent_deaf", Kind: "room_agent_failing",
 		Title:  "a room agent keeps failing; see its runner's log",
 		Remedy: lastMessages,
-		Cause:  "three runs in a row have failed, ended without any reply, or crashed their runner",
+		Cause:  "three runs in a row have failed or crashed their runner",
 	})
 	RoomAgentOffline = declare(Condition{
 		Name: "room_agent_offline", Level: Failing, Scope: Room, Of: "room", Timing: AfterGrace, CatchAllsOnly: true, Implied: true,

@@ -92,7 +92,7 @@ func (s *scene) impliedAgents(tx store.Reader, command string) (agents []int64, 
 	case command == room.CommandReset:
 		orders, err = selectLatestInThread(tx, s.root.no)
 	default:
-		orders, err = selectOpenOrders(tx, s.cast.Room.No, 0, s.root.no)
+		orders, err = selectStoppable(tx, s.cast.Room.No, 0, s.root.no)
 	}
 	for i := range orders {
 		agents = append(agents, orders[i].AgentNo)

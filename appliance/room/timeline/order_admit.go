@@ -41,8 +41,15 @@ func (r *request) calls(cast *room.Cast, m *room.Member) bool {
 	return room.Addressed(room.ChannelPublic, r.mentions, m, role) || r.mentions.Calls(m, role) && named(cast, m.Agent.Name+".") == nil
 }
 
-func (r *request) callsAnyAgent(cast *room.Cast) bool {
-	return !r.mentions.Nobody() && slices.ContainsFunc(cast.Members, func(m room.Member) bool { return r.calls(cast, &m) })
+// turnsToAnyAgent reports whether a line of the request begins with the mention of a member.
+func (r *request) turnsToAnyAgent(cast *room.Cast) bool {
+	return !r.mentions.Nobody() && slices.ContainsFunc(cast.Members, func(m room.Member) bool {
+		if !r.calls(cast, &m) {
+			return false
+		}
+		_, isDirected := room.ReadDirective(r.Body, &m, r.roles[m.Agent.No])
+		return isDirected
+	})
 }
 
 // verdict is what a request is to one agent. The zero value says that it is not meant.
@@ -62,7 +69,7 @@ func (s *scene) judge(tx store.Reader, m *room.Member, r *request) (v verdict, e
 	}
 	isCalled := r.calls(s.cast, m) || s.cast.Room.Channel == room.ChannelDirect
 	mayFollow := a.Mode != room.ModeScript && r.isReply() && sender.Kind == room.KindPerson
-	if !isCalled && (!mayFollow || r.callsAnyAgent(s.cast)) {
+	if !isCalled && (!mayFollow || r.turnsToAnyAgent(s.cast)) {
 		return v, nil
 	}
 	inOrdersThread, err := hasOtherOrderInThread(tx, r.threadNo, a.No, r.No, math.MaxInt64)
@@ -125,8 +132,8 @@ func (r *request) forScript(cast *room.Cast, m *room.Member, inOrdersThread bool
 		notice = usageUnlessVerb(a, room.Directive{})
 	case len(a.Verbs) > 0:
 		notice = usageUnlessVerb(a, directive)
-	case kind == room.KindPerson && !r.calls(cast, m):
-		notice = fmt.Sprintf("%s did not run, because a script needs a mention. To run it, write `@%[1]s` and what it should do.", a.Name)
+	case kind == room.KindPerson && !isDirected:
+		notice = fmt.Sprintf("%s did not run, because an order to a script begins with its name: `@%[1]s …`.", a.Name)
 	}
 	return isHandOff, notice
 }

@@ -188,13 +188,15 @@ func (s *scene) stopTime(tx *store.Tx) time.Time {
 	return tx.Now()
 }
 
-// stopAgent carries out a typed stop for an agent's orders in the scene's conversation. It reports whether any was cancelled.
+// stopAgent carries out a typed stop for an agent's orders in the scene's conversation. It reports whether the stop has reached
+// any order so far, and has had to leave none of these.
 func (t *Timeline) stopAgent(tx *store.Tx, s *scene, c *cancellation, agentNo int64) (bool, error) {
-	orders, err := selectOpenOrders(tx, s.cast.Room.No, agentNo, s.conversationNo())
+	orders, err := selectStoppable(tx, s.cast.Room.No, agentNo, s.conversationNo())
+	allowed := slices.DeleteFunc(slices.Clone(orders), func(o order) bool { return !mayCancel(s.cast, s.actor, &o.Order) })
 	if err == nil {
-		err = t.cancel(tx, c, slices.DeleteFunc(orders, func(o order) bool { return !mayCancel(s.cast, s.actor, &o.Order) })...)
+		err = t.cancel(tx, c, allowed...)
 	}
-	return slices.ContainsFunc(c.reached, func(o order) bool { return o.AgentNo == agentNo }), err
+	return len(c.reached) > 0 && len(allowed) == len(orders), err
 }
 
 // stopOwn carries out a stop that neither names an agent nor finds work in its thread. It cancels the sender's queued orders, and

@@ -124,3 +124,19 @@ func TestCancellingAnOrderCancelsWhatItHandedOn(t *testing.T) {
 		})
 	}
 }
+
+func TestAStopReachesWhatAFinishedOrderHandedOn(t *testing.T) {
+	for _, stop := range []string{"!stop", "!stop @peer"} {
+		t.Run(stop, func(t *testing.T) {
+			r := newScriptRig(t)
+			root := r.say(r.in, r.ann, "@peer fix it and have it deployed")
+			r.peerAnswers("On it.")
+			withToken := r.peer
+			withToken.OrderID = root.Orders[0].ID
+			child := r.say(r.in, withToken, handOff)
+			r.next(handOff)
+			r.answered(r.replyTo(root, r.ann, stop), "bot was asked to stop by Ann")
+			r.label(child, "Cancelling")
+		})
+	}
+}

@@ -106,6 +106,15 @@ func selectOpenOrders(tx store.Reader, roomNo, agentNo, threadNo int64) ([]order
 		ORDER BY u.order_no`, roomNo, agentNo, threadNo)
 }
 
+// selectStoppable is selectOpenOrders, with the orders that have ended but have handed on work that is still open.
+func selectStoppable(tx store.Reader, roomNo, agentNo, threadNo int64) ([]order, error) {
+	return store.All(tx, scanOrder, `WITH RECURSIVE live (no) AS (
+			SELECT order_no FROM room_orders INDEXED BY room_orders_open WHERE ended_at IS NULL AND (room_no = ?1 OR parent_no IS NOT NULL)
+			UNION SELECT parent_no FROM live CROSS JOIN room_orders ON order_no = no WHERE parent_no IS NOT NULL) `+
+		orderColumns+` NOT INDEXED`+orderJoins+`WHERE u.order_no IN live AND u.room_no = ?1 AND ?2 IN (0, u.room_agent_no)
+		AND ?3 IN (0, u.thread_no) ORDER BY u.order_no`, roomNo, agentNo, threadNo)
+}
+
 func selectRunningIn(tx store.Reader, roomNo int64) ([]order, error) {
 	return store.List(tx, scanOrder, runningOrders+` AND u.room_no = ? AND NOT u.is_unreachable AND u.reason = '' ORDER BY u.order_no`, roomNo)
 }

@@ -76,6 +76,7 @@ func TestTransitionsOfAnOrder(t *testing.T) {
 		"new runner":        func(r *runRig, _ timeline.Posted) { r.poll(room.RunPoll{Starting: true}) },
 		"reply":             reply("@bot hmm wait, CI is red"),
 		"colleague's reply": func(r *runRig, p timeline.Posted) { r.replyTo(p, r.ben, "stop") },
+		"!stopp":            reply("!stopp"),
 		"!go":               reply("!go"),
 		"colleague's !go":   func(r *runRig, p timeline.Posted) { r.replyTo(p, r.ben, "!go") },
 		"!stop":             reply("!stop"),
@@ -105,7 +106,7 @@ func TestTransitionsOfAnOrder(t *testing.T) {
 		path  []string
 		next  map[string]string
 	}{
-		{queued, nil, map[string]string{"poll": running, "reply": paused, "!stop": cancelled, "cancel": cancelled, "delete": cancelled,
+		{queued, nil, map[string]string{"poll": running, "reply": paused, "!stopp": paused, "!stop": cancelled, "cancel": cancelled, "delete": cancelled,
 			"edit mention out": cancelled, "a day, then poll": failed, "restore, then poll": failed, "requester removed": cancelled}},
 		{paused, []string{"reply"}, held},
 		{unconfirmed, nil, held},
@@ -272,11 +273,19 @@ func TestAScriptTakesOnlyItsVerbs(t *testing.T) {
 	}
 }
 
-func TestAScriptWithoutVerbsNeedsAMentionInADirectChat(t *testing.T) {
+func TestAnOrderToAScriptBeginsWithItsName(t *testing.T) {
 	r := newScriptRig(t)
+	const notice = "an order to a script begins with its name"
+	root := r.say(r.in, r.ann, "@peer fix it, then have @bot deploy")
+	for _, p := range []timeline.Posted{root, r.replyTo(root, r.ann, "and ask @bot.")} {
+		if r.answered(p, notice); len(p.Orders) != 1 || p.Orders[0].AgentName != "peer" {
+			t.Fatalf("%q made %+v", p.Item.Body, p.Orders)
+		}
+	}
+	r.answered(r.say(r.in, r.ann, "did @bot finish?"), notice)
 	r.in = r.room(room.ChannelDirect, r.ann, r.bot)
-	r.answered(r.say(r.in, r.ann, "danke!"), "a script needs a mention")
-	if run := r.ask(r.ann, "@bot web db"); run.Args != "web db" {
+	r.answered(r.say(r.in, r.ann, "danke!"), notice)
+	if run := r.ask(r.ann, "@bot. web db"); run.Args != "web db" {
 		t.Fatalf("the arguments are %q", run.Args)
 	}
 }
