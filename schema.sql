@@ -659,7 +659,8 @@ CREATE TABLE room_agents (
   updated_at       INTEGER NOT NULL,
   watched          INTEGER CHECK (watched IN (0, 1)), -- being offline needs attention; NULL: nobody has chosen
   order_mode       TEXT    NOT NULL DEFAULT '' CHECK (order_mode IN ('', 'script', 'conversation', 'mcp')), -- '': it takes no orders
-  verbs            TEXT    NOT NULL DEFAULT '' -- the usages that its script declares, one on each line
+  verbs            TEXT    NOT NULL DEFAULT '', -- the usages that its script declares, one on each line
+  approvers        TEXT                     -- JSON array of users' ids; NULL: the default
 ) STRICT;
 
 CREATE INDEX room_agents_owner ON room_agents (owner_no);
@@ -888,6 +889,26 @@ CREATE TABLE room_proposals (
 ) STRICT;
 CREATE INDEX room_proposals_open ON room_proposals (room_agent_no) WHERE state IN ('pending', 'running');
 
+-- A yes-or-no question of an agent. Its text is only on its card.
+CREATE TABLE room_questions (
+  item_no       INTEGER PRIMARY KEY REFERENCES room_items (item_no) ON DELETE CASCADE, -- its card, whose id it shares
+  room_no       INTEGER NOT NULL,
+  code          TEXT    NOT NULL,           -- names it in !approve
+  room_agent_no INTEGER NOT NULL,           -- also when that is gone
+  agent_name    TEXT    NOT NULL,
+  order_id      BLOB    CHECK (length(order_id) = 16), -- that waits for it, also when that is gone
+  in_run        INTEGER NOT NULL CHECK (in_run IN (0, 1)), -- a run asked it, not a holder of the agent's key
+  digest        TEXT    NOT NULL,           -- SHA-256 of its text and detail
+  epoch         TEXT    NOT NULL,           -- of the database; differs after a restore
+  expires_at    INTEGER NOT NULL,
+  state         TEXT    NOT NULL CHECK (state IN ('pending', 'approved', 'used', 'rejected', 'expired', 'withdrawn')),
+  decider_name  TEXT    NOT NULL DEFAULT '',
+  outcome       TEXT    NOT NULL DEFAULT '',
+  used_by       TEXT    NOT NULL DEFAULT '', -- transaction id of the call that collected the approval
+  UNIQUE (room_no, code)
+) STRICT;
+CREATE INDEX room_questions_open ON room_questions (order_id) WHERE state IN ('pending', 'approved');
+
 -- What an agent with a runner or an MCP host was asked. It is stored with its message, and outlives the membership.
 CREATE TABLE room_orders (
   order_no       INTEGER PRIMARY KEY,
@@ -905,7 +926,7 @@ CREATE TABLE room_orders (
   requester_name TEXT    NOT NULL,
   floor          INTEGER NOT NULL,          -- of the agent when it was queued; differs after a restore
   state          TEXT    NOT NULL CHECK (state IN ('queued', 'running', 'done', 'failed', 'cancelled')),
-  hold           TEXT    NOT NULL DEFAULT '' CHECK (hold IN ('', 'paused', 'unconfirmed')),
+  hold           TEXT    NOT NULL DEFAULT '' CHECK (hold IN ('', 'paused', 'unconfirmed', 'approval')),
   reason         TEXT    NOT NULL DEFAULT '', -- why it has ended; of a running one, why it is to stop
   stopped_by     TEXT    NOT NULL DEFAULT '',
   exit_status    INTEGER NOT NULL DEFAULT 0,

@@ -17,8 +17,8 @@ func (k agentKey) RoundTrip(r *http.Request) (*http.Response, error) {
 	return (&http.Transport{DisableKeepAlives: true}).RoundTrip(r)
 }
 
-// Propose calls the MCP tool with the official client. It returns the id of the card, or the refusal.
-func Propose(t testing.TB, url, key string, args map[string]any) (id, refusal string) {
+// CallTool calls an MCP tool with the official client, in a new session. It returns the text of the result or of the refusal.
+func CallTool(t testing.TB, url, key, name string, args map[string]any) (text string, refused bool) {
 	t.Helper()
 	session, err := mcp.NewClient(&mcp.Implementation{Name: "test"}, nil).Connect(t.Context(), &mcp.StreamableClientTransport{
 		Endpoint: url + "/mcp", HTTPClient: &http.Client{Transport: agentKey(key)}, DisableStandaloneSSE: true}, nil)
@@ -26,12 +26,18 @@ func Propose(t testing.TB, url, key string, args map[string]any) (id, refusal st
 		t.Fatal(err)
 	}
 	defer session.Close()
-	result, err := session.CallTool(t.Context(), &mcp.CallToolParams{Name: "propose", Arguments: args})
+	result, err := session.CallTool(t.Context(), &mcp.CallToolParams{Name: name, Arguments: args})
 	if err != nil {
-		return "", err.Error()
+		return err.Error(), true
 	}
-	text := result.Content[0].(*mcp.TextContent).Text
-	if result.IsError {
+	return result.Content[0].(*mcp.TextContent).Text, result.IsError
+}
+
+// Propose returns the id of the card, or the refusal.
+func Propose(t testing.TB, url, key string, args map[string]any) (id, refusal string) {
+	t.Helper()
+	text, refused := CallTool(t, url, key, "propose", args)
+	if refused {
 		return "", text
 	}
 	var card struct {

@@ -80,12 +80,14 @@ func newRestoreRig(t *testing.T) restoreRig {
 		r.create(name+"_secret", "local", `POST /api/v1/rooms/$`+name+`/messages {"body":"hunter2","request_id":"1"}`)
 	}
 	r.create("typo", "local", `POST /api/v1/rooms/$vault/messages {"body":"hunter3","request_id":"2"}`)
+	r.want(200, "local", `PUT /api/v1/room-agents/$ann_bot/approvers {"person_ids":["$boss"]}`)
 	r.wantAccess("before", func(bool) bool { return true })
 	r.backup = backUpServer(t, r.Server)
 
 	r.want(200, "local", "DELETE /api/v1/room-messages/$vault_secret")
 	r.want(200, "local", "DELETE /api/v1/room-messages/$attic_secret")
 	r.want(200, "local", `PATCH /api/v1/room-messages/$typo {"body":"corrected"}`)
+	r.want(200, "local", `PUT /api/v1/room-agents/$ann_bot/approvers {"person_ids":[]}`)
 	for _, row := range restoreMatrix {
 		if row.change == "" {
 			continue
@@ -142,6 +144,7 @@ func TestAccessAfterARestore(t *testing.T) {
 			r.Restart()
 			r.wantAccess("after", func(undone bool) bool { return undone })
 			r.want(200, "stranger", login("phished", "a new password"))
+			r.contains("local", "GET /api/v1/room-agents/$ann_bot/approvers", `"named":false`)
 			r.contains("local", "GET /api/v1/room-messages/$typo", "corrected")
 			r.contains("local", "GET /api/v1/room-messages/$attic_secret", "[deleted]")
 			content := testkit.Must(os.ReadFile(r.DatabasePath()))

@@ -73,10 +73,15 @@ func TestRunTokenOnlyReadsAndPosts(t *testing.T) {
 	host := r.host(run, "")
 	var file struct{ MXC string }
 	must(t, json.Unmarshal([]byte(host.reads(`send_file {"filename":"a.txt","content":"a"}`, "mxc")), &file))
+	var question struct {
+		ID string `json:"question_id"`
+	}
+	must(t, json.Unmarshal([]byte(host.reads(`ask_approval {"question":"a?"}`, "question_id")), &question))
 	allowed := map[string]string{
 		"list_rooms": `{}`, "connect_to_room": `{"room_id":"ops"}`, "list_participants": `{}`, "read_context": `{}`,
 		"post_message": `{"body":"a"}`, "send_targeted_message": `{"body":"a","target_names":["everyone"]}`,
 		"list_roles": `{}`, "get_role_detail": `{"role_name":"lead"}`, "list_references": `{}`, "load_internal_documents": `{}`,
+		"ask_approval": `{"question":"a?"}`, "wait_for_approval": `{"question_id":"` + question.ID + `","timeout_seconds":0}`,
 		"read_file": `{"mxc":"` + file.MXC + `"}`, "send_file": `{"filename":"b.txt","content":"b"}`,
 	}
 	r.ids["run"], r.headers["run"] = r.ids["bot"], r.headers[run]

@@ -24,7 +24,7 @@ type RoomMessage struct {
 	ID, RoomID, ThreadID uuid.UUID
 	Anchor               string // follows the URL of the room's page
 	Room, Sender         string
-	Summary              string    // of a proposal or its outcome, in the server's own words
+	Summary              string    // of a proposal or its outcome, in the server's own words; "" for a question
 	Series               uuid.UUID // the same for the proposals that wait together for one cause
 }
 
@@ -36,6 +36,9 @@ func (m *RoomMessage) subject() string {
 	case Answered:
 		return sender + " replied to you in " + room
 	case Proposed:
+		if m.Summary == "" {
+			return "Approval needed in " + room + ": " + sender + " asks a question"
+		}
 		return "Approval needed in " + room + ": " + sender + " proposes to " + m.Summary
 	case ProposalOutcome:
 		return "Result of your approval in " + room + ": " + m.Summary

@@ -56,12 +56,13 @@ func selectChannelNoOf(tx store.Reader, personID uuid.UUID) (no int64, err error
 	return no, err
 }
 
-// messageAwaits reports whether a member has yet to read a message that is neither deleted nor the card of a closed proposal.
+// messageAwaits reports whether a member has yet to read a message that is neither deleted nor a closed card.
 func messageAwaits(tx store.Reader, messageID string, personNo int64) (waits bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_items i CROSS JOIN room_people m ON m.room_no = i.room_no AND m.person_no = ?2
 		LEFT JOIN room_thread_marks k ON k.room_no = i.room_no AND k.person_no = ?2 AND k.thread_no = coalesce(i.thread_root_no, i.item_no)
 		WHERE i.id = unhex(?1, '-') AND i.deleted_at IS NULL AND coalesce(k.read_position, m.read_position) < i.position
-		AND NOT EXISTS (SELECT 1 FROM room_proposals p WHERE p.item_no = i.item_no AND p.state <> 'pending'))`,
+		AND NOT EXISTS (SELECT 1 FROM room_proposals p WHERE p.item_no = i.item_no AND p.state <> 'pending')
+		AND NOT EXISTS (SELECT 1 FROM room_questions q WHERE q.item_no = i.item_no AND q.state <> 'pending'))`,
 		messageID, personNo).Scan(&waits)
 	return waits, err
 }

@@ -32,7 +32,7 @@ const (
 	OrderCancelled OrderState = "cancelled"
 )
 
-// OrderHold is why a queued order waits for its requester.
+// OrderHold is why a queued order waits for a user.
 type OrderHold string
 
 // The holds.
@@ -40,6 +40,7 @@ const (
 	HoldNone        OrderHold = ""
 	HoldPaused      OrderHold = "paused"      // its requester has replied to it
 	HoldUnconfirmed OrderHold = "unconfirmed" // it may repeat another
+	HoldApproval    OrderHold = "approval"    // it continues a run that has left a question open
 )
 
 // OrderReason is why an order has ended other than with a reply. Each RunFailure is one too.
@@ -56,6 +57,7 @@ const (
 const (
 	ReasonNoResult       OrderReason = "no_result"
 	ReasonRestored       OrderReason = "restored"
+	ReasonNotApproved    OrderReason = "not_approved"
 	ReasonExpired        OrderReason = "expired"
 	ReasonTurnLimit      OrderReason = "turn_limit"
 	ReasonNotPermitted   OrderReason = "not_permitted"
@@ -95,6 +97,7 @@ type Order struct {
 	StoppedBy  string // the name of whoever has cancelled it; "" for a deletion or an edit
 	ExitStatus int    // of a program that has failed; 0: unknown
 	Progress   string // the agent's last word on it
+	Question   string // the code of a question that waits for an answer; "": none
 
 	Merged      bool // it shares the run of a later order
 	Edited      bool // its message was edited after it had started

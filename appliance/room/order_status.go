@@ -21,8 +21,9 @@ var outcomes = map[OrderReason]string{
 
 	ReasonNoResult: "has no result for this message, and its runner is not working on it. " +
 		"It may have done some or all of the work. Check that before you ask again.",
-	ReasonRestored: "may have handled this before the server went back to an earlier state. Check that before you ask again.",
-	ReasonExpired:  "did not get to this message in time.",
+	ReasonRestored:    "may have handled this before the server went back to an earlier state. Check that before you ask again.",
+	ReasonNotApproved: "will not go on, because its question was not approved.",
+	ReasonExpired:     "did not get to this message in time.",
 	ReasonTurnLimit: "has reached its limit of turns with other agents. " +
 		"It answers them again once a user addresses it or writes in this thread.",
 	ReasonUnknown: "ended without a reply. A notice in the thread may say why.",
@@ -51,6 +52,8 @@ func (o *Order) Label() string {
 	switch {
 	case o.Stopping():
 		return "Cancelling"
+	case o.Open() && o.Question != "":
+		return "Waiting for approval"
 	case o.Reason == ReasonUnknown:
 		return "Ended"
 	case o.Hold == HoldPaused:
@@ -90,6 +93,8 @@ func (o *Order) Sentence() string {
 
 func (o *Order) waiting() string {
 	switch {
+	case o.Hold == HoldApproval:
+		return "starts again on this message if question " + o.Question + " is approved."
 	case o.Hold == HoldPaused:
 		return "has not started, because " + o.Requester.Name + " replied."
 	case o.Hold == HoldUnconfirmed:
@@ -105,6 +110,8 @@ func (o *Order) working() string {
 	switch {
 	case o.Stopping():
 		text = "was asked to stop" + o.cancelledBy() + ", and has not confirmed that yet."
+	case o.Question != "":
+		text = "waits for the answer to question " + o.Question + "."
 	case o.Edited:
 		text = "is working on the text before the edit."
 	}

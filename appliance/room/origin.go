@@ -22,3 +22,12 @@ func OriginOf(ctx context.Context) Origin {
 	o, _ := ctx.Value(originKey{}).(Origin)
 	return o
 }
+
+// Via is where a user has written in person. It is empty for what a program may have sent, which answers no question.
+type Via string
+
+// The places where users can answer questions.
+const (
+	ViaConsole Via = "console"
+	ViaChat    Via = "chat"
+)

@@ -35,7 +35,8 @@ type RunPoll struct {
 
 // RunPolled is the response to a RunPoll.
 type RunPolled struct {
-	Ended     []uuid.UUID `json:"ended"` // or are to stop, of those listed as running; not those that a restore has lost
+	Ended     []uuid.UUID `json:"ended"`             // or are to stop, of those listed as running; not those that a restore has lost
+	Waiting   []uuid.UUID `json:"waiting,omitempty"` // for the answer to a question, which does not count towards a timeout
 	TokenUsed bool        `json:"token_used"`
 	Run       *RunInput   `json:"run"`
 }
@@ -52,9 +53,10 @@ type RunInput struct {
 	Truncated    bool         `json:"truncated"` // older messages are missing from Thread
 	Message      RunMessage   `json:"message"`   // the last of MessageIDs, with the texts and files of them all
 
-	Requester RunRequester `json:"requester"`
-	Verb      string       `json:"verb"` // as the script has declared it; "" if it has no verbs
-	Args      string       `json:"args"` // the rest of the line that addresses a script
+	Requester  RunRequester `json:"requester"`
+	Verb       string       `json:"verb"`        // as the script has declared it; "" if it has no verbs
+	Args       string       `json:"args"`        // the rest of the line that addresses a script
+	QuestionID string       `json:"question_id"` // of the approval that the run was started again for; "" if none
 
 	MessageIDs       []uuid.UUID  `json:"message_ids"`
 	ConversationID   uuid.UUID    `json:"conversation_id"` // of the agent in this thread or direct chat, until a reset

@@ -17,16 +17,24 @@ func ParseTyped(text string) (name, args string, ok bool) {
 	if bare := strings.ToLower(strings.TrimRight(rest, punctuation)); word == "!" && isOrderControl(bare) {
 		return bare, "", true
 	}
+	if next, code := cutWord(strings.ToLower(rest)); word == "!" && isAnswer(next) {
+		return next, code, true
+	}
 	target := strings.TrimRight(word, punctuation)
 	if len(target) < 2 || target[0] != '@' {
 		return parseCommand(word, rest)
 	}
 	name, args, _ = parseCommand(cutWord(rest))
+	if isAnswer(name) {
+		return name, args, true
+	}
 	if !isOrderControl(name) {
 		return "", "", false
 	}
 	return name, strings.TrimSpace(target + " " + args), true
 }
+
+func isAnswer(name string) bool { return name == CommandApprove || name == CommandReject }
 
 func isOrderControl(name string) bool {
 	command, everyAgent, _ := AgentCommand(name)
@@ -68,6 +76,8 @@ var TypedCommands = []TypedCommand{
 	{"stop", "@agent", "The same as !interrupt"},
 	{CommandAgain, "@agent", "Run this thread's order again"},
 	{CommandGo, "", "Go on with a paused order, or confirm one"},
+	{CommandApprove, "code", "Say yes to an agent's question"},
+	{CommandReject, "code", "Say no to it"},
 	{CommandReset + allAgents, "", "Reset every agent here"},
 	{CommandCompact + allAgents, "", "Compact every agent here"},
 	{CommandInterrupt + allAgents, "", "Interrupt every agent here"},
@@ -77,6 +87,12 @@ var TypedCommands = []TypedCommand{
 	{"invite-agent", "name", "Add an agent to this room"},
 	{"help", "", "List the commands"},
 }
+
+// The commands that answer a question.
+const (
+	CommandApprove = "approve"
+	CommandReject  = "reject"
+)
 
 // The commands that reach agents (rooms D.7).
 const (

@@ -95,6 +95,7 @@ func apiServices(b *base, s *services) api.Services {
 			Feed:        s.rooms.feed,
 			Connections: s.rooms.connections,
 			Media:       s.rooms.media,
+			Questions:   s.rooms.questions,
 			Editor:      s.rooms.editor,
 			Bridges:     s.rooms.bridges,
 		},

@@ -27,24 +27,28 @@ func buildProposals(_ context.Context, b *base, s *services) (plane, error) {
 		Notify: s.notifications.service,
 		Jobs:   s.archive.jobs, Redactor: b.redactor, RoomsURL: b.cfg.Server.PublicURL + console.Prefix + "/rooms/"}
 	s.agents.commands.AddHook(s.proposals)
-	settle := func(ctx context.Context) error {
-		changed := b.hub.Watch(proposal.Changed{})
+	return plane{runners: []runner{b.settling("proposals", proposal.Changed{}, s.proposals.Settle)}}, nil
+}
+
+// settling calls settle when the key is woken, and then on a timer while it finds something open.
+func (b *base) settling(what string, key any, settle func(context.Context) (anyOpen bool, err error)) runner {
+	return runner{what, func(ctx context.Context) error {
+		changed := b.hub.Watch(key)
 		defer changed.Stop()
 		loop.Loop{Clock: b.clock, Hint: changed.C(), Pause: time.Second, MaxPause: time.Minute,
 			Turn: func(ctx context.Context, _ bool) (time.Time, error) {
 				began := b.clock.Elapsed()
-				anyOpen, err := s.proposals.Settle(ctx)
+				anyOpen, err := settle(ctx)
 				if !anyOpen {
 					return time.Time{}, err
 				}
 				pause := max(settleEvery, settleRest*(b.clock.Elapsed()-began))
 				return b.clock.Now().Add(min(pause, time.Minute)), err
 			},
-			Trouble: func(err error) { b.log.Warn().Err(err).Msg("proposals not updated; it will be tried again") },
+			Trouble: func(err error) { b.log.Warn().Err(err).Msg(what + " not updated; it will be tried again") },
 		}.Run(ctx)
 		return nil
-	}
-	return plane{runners: []runner{{"proposals", settle}}}, nil
+	}}
 }
 
 func proposeTool(s *services) roommcp.GrantedTool {

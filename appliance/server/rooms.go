@@ -23,6 +23,7 @@ import (
 	"signalbox/appliance/room/grant"
 	"signalbox/appliance/room/identity"
 	"signalbox/appliance/room/media"
+	"signalbox/appliance/room/question"
 	"signalbox/appliance/room/revision"
 	"signalbox/appliance/room/timeline"
 	"signalbox/store"
@@ -52,6 +53,7 @@ type rooms struct {
 	media       *media.Media
 	editor      *revision.Editor
 	bridges     *bridge.Service
+	questions   *question.Service
 
 	streams *roomconn.Server
 	agents  *roomapi.Server
@@ -67,6 +69,7 @@ func buildRooms(ctx context.Context, b *base, s *services) (plane, error) {
 	if err != nil {
 		return plane{close: p.close}, err
 	}
+	endWaits := p.buildQuestions()
 	p.buildTransports(s)
 	s.rooms = p
 	s.notifications.toRooms.rooms = p
@@ -84,6 +87,7 @@ func buildRooms(ctx context.Context, b *base, s *services) (plane, error) {
 			{"saving room connections", p.saveConnections},
 			{"erasing messages", p.eraseMessages},
 			{"bridges", p.runBridges(s)},
+			p.settling("questions", question.Changed{}, p.questions.Settle),
 			{"mentions that wait for bridges", p.runHolds},
 		},
 		workers: []worker{
@@ -93,8 +97,11 @@ func buildRooms(ctx context.Context, b *base, s *services) (plane, error) {
 			{"deleted rooms", retentionEvery, p.directory.PurgeDeleted},
 			{"room files", retentionEvery, p.pruning.Guard(p.sweepMedia)},
 		},
-		start:           p.startLiveness,
-		halt:            p.connections.Stopping,
+		start: p.startLiveness,
+		halt: func() {
+			p.connections.Stopping()
+			endWaits()
+		},
 		drain:           p.drainMCP,
 		closeTransports: p.closeTransports,
 		close:           p.close,

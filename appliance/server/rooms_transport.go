@@ -40,6 +40,7 @@ func (p *rooms) buildTransports(s *services) {
 		Connections: p.connections,
 		Media:       p.media,
 		Bridges:     p.bridges,
+		Questions:   p.questions,
 		Version:     p.version,
 	})
 	p.agents = roomapi.New(roomapi.Services{

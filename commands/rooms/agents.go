@@ -28,7 +28,8 @@ For task queue agents, see signalbox agents.`,
 	}
 	cmd.AddCommand(newRoomAgentsRegisterCommand(opts), newRoomAgentsRotateCommand(opts), newRoomAgentsListCommand(opts),
 		newRoomAgentsShowCommand(opts), newRoomAgentsDeleteCommand(opts), newRoomAgentsPolicyCommand(opts), newRoomAgentsKeysCommand(opts),
-		newRoomAgentsRunCommand(opts), newRoomGrantsCommand(opts), newRoomAgentsWatchCommand(opts))
+		newRoomAgentsRunCommand(opts), newRoomGrantsCommand(opts), newRoomAgentsWatchCommand(opts), newRoomAgentsAskCommand(opts),
+		newRoomAgentsApproversCommand(opts))
 	return cmd
 }
 

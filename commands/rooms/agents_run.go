@@ -251,16 +251,21 @@ func newAgentClient(o *cli.Options, world cli.Stdio) (c roomclient.Config, err e
 	if err != nil {
 		return c, err
 	}
-	c.TLS = &tls.Config{MinVersion: tls.VersionTLS12}
-	if caFile := cmp.Or(o.CAFile, world.Getenv("SIGNALBOX_CA_FILE")); caFile != "" {
-		if c.TLS.RootCAs, err = cli.ReadAuthorities(caFile); err != nil {
-			return c, err
-		}
-	}
 	if base.Scheme == "http" && !loopback.Is(base.Hostname()) {
 		o.Out.Say("warning: sending the agent's key to %s without TLS", base.Host)
 	}
 	c.Endpoint, c.Token = strings.TrimRight(base.String(), "/"), secret.NewText(key)
+	err = setUpHTTP(o, world, &c)
+	return c, err
+}
+
+func setUpHTTP(o *cli.Options, world cli.Stdio, c *roomclient.Config) (err error) {
+	c.TLS = &tls.Config{MinVersion: tls.VersionTLS12}
+	if caFile := cmp.Or(o.CAFile, world.Getenv("SIGNALBOX_CA_FILE")); caFile != "" {
+		if c.TLS.RootCAs, err = cli.ReadAuthorities(caFile); err != nil {
+			return err
+		}
+	}
 	c.HTTP = &http.Client{CheckRedirect: cli.RefuseRedirect, Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: c.TLS}}
-	return c, nil
+	return nil
 }

@@ -26,7 +26,7 @@ CREATE TABLE room_orders (
   requester_name TEXT    NOT NULL,
   floor          INTEGER NOT NULL,
   state          TEXT    NOT NULL CHECK (state IN ('queued', 'running', 'done', 'failed', 'cancelled')),
-  hold           TEXT    NOT NULL DEFAULT '' CHECK (hold IN ('', 'paused', 'unconfirmed')),
+  hold           TEXT    NOT NULL DEFAULT '' CHECK (hold IN ('', 'paused', 'unconfirmed', 'approval')),
   reason         TEXT    NOT NULL DEFAULT '',
   stopped_by     TEXT    NOT NULL DEFAULT '',
   exit_status    INTEGER NOT NULL DEFAULT 0,

@@ -73,10 +73,15 @@ func (a *API) listItems(c *call, query deferred[shape.MessagesQuery]) (out shape
 	if err != nil {
 		return out, err
 	}
+	questions, err := a.Rooms.Questions.Among(ctx, by.ID, slices.Concat(p.Items, p.Revised))
+	if err != nil {
+		return out, err
+	}
 	show := func(i *room.Item) shape.Item {
 		out := showItem(r.ID, i)
 		out.Orders = orders[i.No]
 		out.Proposal = a.showProposal(c, proposals[i.ID])
+		out.Question = showQuestion(c, questions[i.ID])
 		if i.SenderKind == room.KindPerson && i.SenderNo == by.No {
 			out.RequestID = i.RequestID
 		}
@@ -100,6 +105,9 @@ func showThread(t *timeline.Thread) shape.Thread {
 func (a *API) say(c *call, in shape.NewMessage) (out shape.Posted, err error) {
 	id := c.id("id")
 	d := timeline.Draft{RoomID: id, Body: in.Body, ThreadID: in.ThreadID, RequestID: in.RequestID}
+	if in.As == "" {
+		d.Via = c.via()
+	}
 	ctx, by, err := a.speaker(c, in.As)
 	if err != nil {
 		return out, err

@@ -48,7 +48,7 @@ func (c *Client) DecideProposal(ctx context.Context, prove Proof, roomID, id uui
 
 // mayDecide asks for the permission of the proposed operation.
 func (c *Client) mayDecide(who access.Principal, p *proposal.Proposal) error {
-	if who.Kind != access.KindPerson && who.Kind != access.KindLocal {
+	if !isSession(who) {
 		return fault.New(fault.Forbidden, "an API key cannot decide a proposal: sign in as a user")
 	}
 	path, _ := proposedRequest(p, "")

@@ -151,6 +151,11 @@ func roomAgentRoutes() []route {
 			about: "Set who may address a room agent. A policy has up to 100 `rules`. In a rule, `rooms`, `room_groups`, `users` and " +
 				"`agents` are `*` (the default) or up to 1,000 ids; `owner` and `owner_agents` are booleans. With `guests` set to " +
 				"false, `*` does not match guests."},
+		route{at: "GET /room-agents/{id:uuid}/approvers", id: "getRoomAgentApprovers", op: noInput[shape.Approvers]((*API).getApprovers),
+			resource: roomsResource, about: "Show who may answer a room agent's questions. This is for its owner and admins."},
+		route{at: "PUT /room-agents/{id:uuid}/approvers", id: "setRoomAgentApprovers",
+			op:    withBody[deferred[shape.SetApprovers], shape.Approvers]((*API).setApprovers),
+			about: "Name the users who may answer a room agent's questions, including the open ones."},
 		route{at: "GET /registration-keys", id: "listRegistrationKeys",
 			op: withQuery[shape.RegistrationKeysQuery, []shape.RegistrationKey]((*API).listRegistrationKeys), role: access.Admin,
 			resource: roomsResource, about: "List registration keys."},

@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/room/grant"
 	"signalbox/appliance/room/identity"
 	"signalbox/appliance/room/media"
+	"signalbox/appliance/room/question"
 	"signalbox/appliance/room/revision"
 	"signalbox/appliance/room/timeline"
 )
@@ -27,6 +28,7 @@ type RoomServices struct {
 	Feed        *feed.Feed
 	Connections *connection.Registry
 	Media       *media.Media
+	Questions   *question.Service
 	Editor      *revision.Editor
 	Bridges     *bridge.Service
 }

@@ -26,6 +26,8 @@ func chatRoutes() []route {
 		dialog("/rooms/{id}/orders/{order}/repeat", repeatOrderForm),
 		act("/rooms/{id}/proposals/{proposal}/approve", decideProposal(true)),
 		act("/rooms/{id}/proposals/{proposal}/decline", decideProposal(false)),
+		act("/rooms/{id}/questions/{question}/approve", answerQuestion(true)),
+		act("/rooms/{id}/questions/{question}/reject", answerQuestion(false)),
 		show("/unread", func(v *visit) (*page, error) { return v.pass("/unread") }),
 		{path: "/rooms/{id}/media", get: func(v *visit) (*page, error) { return v.pass(v.roomAPI("media")) }, post: upload},
 		// Both are safe to repeat by themselves, also after a restart.

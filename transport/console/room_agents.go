@@ -81,7 +81,8 @@ func roomAgentPage(v *visit) (*page, error) {
 	p := &page{View: "room-agent", Data: a, Title: a.Name, State: h.State(), Lead: whoListens([]hearing{h}), Live: true,
 		Crumbs: []link{{Label: "Room agents", URL: v.url("room-agents")}}, CLI: cli("roomagents", "show", a.Name)}
 	if v.mayManageAgent(a.RoomAgent) {
-		p.Actions = []action{{Label: "Who may address it…", URL: v.url("room-agents", id, "policy")}}
+		p.Actions = []action{{Label: "Who may address it…", URL: v.url("room-agents", id, "policy")},
+			{Label: "Approvers…", URL: v.url("room-agents", id, "approvers")}}
 	}
 	if v.may(http.MethodPost, "/rooms") {
 		p.Actions = append(p.Actions, action{Label: "Direct chat", URL: v.url("room-agents", id, "chat"), Icon: "messages-square", Post: true})

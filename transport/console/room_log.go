@@ -55,6 +55,7 @@ type roomMessage struct {
 	Files    []roomFile
 	Card     *proposalCard
 	Lines    []orderLine
+	Asks     *questionCard
 	Root     *shape.Thread // of a reply in a direct chat
 	Replies  *foldedThread
 	Own      bool
@@ -161,6 +162,7 @@ func (v *visit) roomLog(r shape.RoomDetail, q shape.MessagesQuery) (roomLog, err
 		if item.Sender.Kind == string(room.KindPlatform) && item.OnBehalfOf == nil {
 			m.fromServer(text)
 		}
+		m.Asks = v.questionCard(item)
 		if m.Card = v.proposalCard(item); m.Card != nil {
 			m.Folded, m.Partial = false, false
 		}

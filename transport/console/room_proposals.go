@@ -25,11 +25,8 @@ func (v *visit) proposalCard(item shape.Item) *proposalCard {
 	}
 	card := &proposalCard{Proposal: p}
 	if p.MayDecide {
-		url := func(verb string) string {
-			return query(v.roomURL("proposals", item.ID, verb), "thread", cmp.Or(v.value("thread"), plain(item.ThreadID)),
-				"position", strconv.FormatInt(item.Position, 10))
-		}
-		card.Actions = []action{{Label: "Approve", URL: url("approve"), Post: true, Tone: "primary"}, {Label: "Decline", URL: url("decline"), Post: true}}
+		card.Actions = []action{{Label: "Approve", URL: v.cardURL("proposals", item, "approve"), Post: true, Tone: "primary"},
+			{Label: "Decline", URL: v.cardURL("proposals", item, "decline"), Post: true}}
 	}
 	if newer := p.Replacement; newer != nil {
 		url := query(v.roomURL(), "thread", plain(newer.ThreadID)) + "#" + strconv.FormatInt(newer.Position, 10)
@@ -63,14 +60,24 @@ func decideProposal(approve bool) handler {
 		if badRoom != nil || badID != nil {
 			return nil, fault.New(fault.NotFound, "proposal not found")
 		}
-		back := query(v.roomURL(), "thread", v.value("thread"))
-		if position, err := strconv.Atoi(v.value("position")); err == nil {
-			back += "#" + strconv.Itoa(position)
-		}
 		err := v.c.client().DecideProposal(v.Context(), v.prove, roomID, id, approve)
 		if fault.Is(err, fault.Conflict) { // the proposal is closed, and its card says why
 			err = nil
 		}
-		return goTo(back), err
+		return v.backToCard(), err
 	}
+}
+
+// cardURL is where a card's button posts, with what backToCard needs.
+func (v *visit) cardURL(kind string, item shape.Item, verb string) string {
+	return query(v.roomURL(kind, item.ID, verb), "thread", cmp.Or(v.value("thread"), plain(item.ThreadID)),
+		"position", strconv.FormatInt(item.Position, 10))
+}
+
+func (v *visit) backToCard() *page {
+	back := query(v.roomURL(), "thread", v.value("thread"))
+	if position, err := strconv.Atoi(v.value("position")); err == nil {
+		back += "#" + strconv.Itoa(position)
+	}
+	return goTo(back)
 }

@@ -16,6 +16,7 @@ func roomRoutes() []route {
 		act("/room-agents/{id}/watch", watchRoomAgent),
 		dialog("/room-agents/{id}/rotate", askingAgain(rotateRoomAgentForm)),
 		dialog("/room-agents/{id}/delete", deleteRoomAgentForm),
+		dialog("/room-agents/{id}/approvers", approversForm),
 		dialog("/room-agents/{id}/grant", grantForm),
 		dialog("/room-grants/{id}/revoke", revokeGrantForm),
 	})

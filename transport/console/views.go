@@ -68,7 +68,7 @@ func icon(name string) (template.HTML, error) {
 func tone(state any) string {
 	switch strings.ToLower(words(state)) {
 	case "success", "succeeded", "completed", "done", "online", "connected", "resolved", "delivered", "sent", "enabled", "active", "ready",
-		"healthy", "ok", "added", "latest", "allow", "listening", "helped", "safe", "finished":
+		"healthy", "ok", "added", "latest", "allow", "listening", "helped", "safe", "finished", "approved":
 		return "good"
 	case "failure", "failed", "failing", "open", "timeout", "expired", "offline", "lost", "rejected", "deny", "denied", "error", "degraded",
 		"at risk", "held", "manual", "missed", "not sent", "not submitted", "overdue", "stopped", "corrupt", "incomplete", "blocked", "refused", "left out",
@@ -76,7 +76,7 @@ func tone(state any) string {
 		return "bad"
 	case "pending", "waiting", "buffered", "queued", "received", "retry", "paused", "deaf", "stale", "draining", "stalled", "not listening",
 		"behind", "no help", "single", "shared", "unverified", "unlisted", "needs consent", "suspended", "pinned", "to be undone",
-		"needs confirmation", "cancelling":
+		"needs confirmation", "cancelling", "waiting for approval":
 		return "waits"
 	case "started", "running", "working", "dispatched", "in progress", "sending", "starting", "probing", "sent to agent", "acting", "previewing", "due",
 		"downloading", "copying", "evicting", "restoring", "undoing":

@@ -42,6 +42,9 @@ func prompt(in *room.RunInput, asJSON, isConversation bool) (string, error) {
 	if isConversation {
 		b.WriteString(conversationRules)
 	}
+	if in.QuestionID != "" {
+		fmt.Fprintf(&b, "You have worked on this message before, and asked question %s. Call wait_for_approval for it, and go on.\n", in.QuestionID)
+	}
 	if in.Instructions != "" {
 		fmt.Fprintf(&b, "\n# Room instructions\n\n%s\n", in.Instructions)
 	}

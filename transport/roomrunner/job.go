@@ -35,6 +35,7 @@ type job struct {
 	log   zerolog.Logger
 
 	cancel  context.CancelCauseFunc
+	timeout *pausableTimer
 	scratch atomic.Pointer[string] // its directory, once that exists
 
 	diagnostics  string // the end of a failed command's output
@@ -49,8 +50,7 @@ func (f failure) Error() string { return strings.ReplaceAll(string(f), "_", " ")
 
 // execute runs the command in a scratch directory and collects its reply.
 func (j *job) execute(ctx context.Context) (out reply, err error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, j.Timeout, failure(room.RunTimedOut))
-	defer cancel()
+	defer j.timeout.stop()
 	if j.MayRun != nil {
 		if err := j.MayRun(ctx); err != nil {
 			return out, err
@@ -134,6 +134,7 @@ func (j *job) variables() []string {
 		"ROOM_REQUESTER_ID=" + in.Requester.ID,
 		"ROOM_VERB=" + in.Verb,
 		"ROOM_ARGS=" + truncate.Bytes(strings.ReplaceAll(in.Args, "\x00", ""), maxArgs),
+		"ROOM_QUESTION_ID=" + in.QuestionID,
 		"ROOM_MCP_URL=" + j.Client.Endpoint + "/mcp",
 		"ROOM_OPS_URL=" + j.Client.Endpoint + j.agentPath("/ops"),
 		"ROOM_TOKEN=" + j.token.Reveal(),

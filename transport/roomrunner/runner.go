@@ -128,6 +128,7 @@ func (r *runner) dispatch(ctx context.Context) error {
 			return err
 		}
 		for id, j := range running {
+			j.timeout.setPaused(slices.Contains(polled.Waiting, id))
 			if slices.Contains(polled.Ended, id) {
 				j.cancel(errEnded)
 			}
@@ -155,6 +156,7 @@ func (r *runner) start(ctx context.Context, in *room.RunInput, token secret.Text
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	j := &job{runner: r, in: in, token: token, cancel: cancel, log: r.Log.With().Stringer("run", in.ID).Str("room", in.RoomName).Logger()}
+	j.timeout = startTimer(r.Timeout, func() { cancel(failure(room.RunTimedOut)) })
 	r.running[in.ID] = j
 	r.work.Go(func() {
 		defer cancel(nil)

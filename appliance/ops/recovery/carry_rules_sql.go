@@ -94,6 +94,8 @@ var accessRules = []carryRule{
 		returning("room_agent")},
 	{"addressing policy", "addressing policies", "", `UPDATE main.room_agents AS x SET policy = f.policy FROM former.room_agents f
 		WHERE` + sqlNewer + `AND f.policy IS NOT NULL AND f.policy IS NOT x.policy` + returning("room_agent")},
+	{"list of approvers", "lists of approvers", "room_agents.approvers", `UPDATE main.room_agents AS x SET approvers = f.approvers
+		FROM former.room_agents f WHERE` + sqlNewer + `AND f.approvers IS NOT x.approvers` + returning("room_agent")},
 	{"room agent that was handed over", "room agents that were handed over", "", `UPDATE main.room_agents AS x
 		SET owner_no = (SELECT p.person_no FROM main.people p JOIN former.people o USING (id) WHERE o.person_no = f.owner_no)
 		FROM former.room_agents f WHERE` + sqlNewer + `AND f.owner_no IS NOT x.owner_no` + returning("room_agent")},

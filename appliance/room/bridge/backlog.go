@@ -46,7 +46,7 @@ func settle(events []chat.Event) []chat.Event {
 		case e.Kind == chat.Posted && !repeated:
 			if edited && !isAboutLinking(e.Text) { // a link code must be used up once the channel has seen it
 				edit := events[last]
-				e.Text, e.Mentions, e.Age = edit.Text, edit.Mentions, edit.Age
+				e.Text, e.Mentions, e.Age, e.WasEdited = edit.Text, edit.Mentions, edit.Age, true
 			}
 			if root := parents[e.ThreadID]; root != "" {
 				e.ThreadID = root

@@ -163,6 +163,9 @@ func TestEveryOperation(t *testing.T) {
 	save("file", gives("send_file", `{"filename":"a.txt","content":"hello","thread_id":"$first"}`,
 		`{"event_id":"*","mxc":"*","filename":"a.txt"}`), "mxc")
 	gives("read_file", `{"mxc":"$file","offset":1}`, `{"filename":"a.txt","mimetype":"*","size":5,"text":"ello","next_offset":null}`)
+	save("question", gives("ask_approval", `{"question":"Push?","detail":"+a","expires_in_seconds":60,"thread_id":"$first"}`,
+		`{"question_id":"*","code":"*","expires_at":1767323105000}`), "question_id")
+	gives("wait_for_approval", `{"question_id":"$question","timeout_seconds":0}`, `{"approved":false,"state":"pending","decided_by":"","outcome":""}`)
 
 	for _, op := range r.Operations() {
 		if !called[op.Name] {

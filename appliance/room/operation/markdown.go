@@ -7,7 +7,7 @@ import (
 // groupTitles are the headings of the documentation, in the order of the table.
 var groupTitles = map[string]string{
 	"core": "Core", "rooms": "Rooms", "roles": "Roles", "references": "References", "documents": "Documents",
-	"links": "Linked rooms", "groups": "Room groups", "agents": "Agents", "files": "Files",
+	"links": "Linked rooms", "groups": "Room groups", "agents": "Agents", "files": "Files", "approvals": "Approvals",
 }
 
 const markdownHead = `# Room operations

@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/redact"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/room"
@@ -23,6 +24,7 @@ import (
 	"signalbox/appliance/room/identity"
 	"signalbox/appliance/room/media"
 	"signalbox/appliance/room/operation"
+	"signalbox/appliance/room/question"
 	"signalbox/appliance/room/timeline"
 	"signalbox/store"
 	"signalbox/store/storetest"
@@ -68,7 +70,8 @@ func newRig(t *testing.T) *rig {
 		t.Fatal(failed)
 	}
 	r.Table = operation.New(operation.Services{Directory: r.dir, Identity: r.ids, Timeline: r.log, Feed: r.feed, Connections: r.conns,
-		Media: files})
+		Media: files, Questions: &question.Service{Store: r.db, Audit: log, Hub: hub, Clock: r.clk, Timeline: r.log, Redactor: &redact.Redactor{},
+			Notify: func(*store.Tx, uuid.UUID, *question.Question) error { return nil }}})
 
 	r.ann, r.bob = r.person("ann"), r.person("bob")
 	r.fox, r.cub, r.owl = r.agent(r.ann, "fox", room.SessionAddressable), r.agent(r.ann, "cub", room.AlwaysOn), r.agent(r.bob, "owl", room.AlwaysOn)

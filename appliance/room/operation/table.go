@@ -18,6 +18,7 @@ import (
 	"signalbox/appliance/room/directory"
 	"signalbox/appliance/room/identity"
 	"signalbox/appliance/room/media"
+	"signalbox/appliance/room/question"
 	"signalbox/appliance/room/timeline"
 )
 
@@ -69,6 +70,7 @@ type Services struct {
 	Feed        Feed
 	Media       *media.Media
 	Connections Connections
+	Questions   *question.Service
 	Bridges     *bridge.Service // nil: none
 	Version     string          // of the server; "" is unknown
 }
@@ -122,7 +124,7 @@ func New(s Services) *Table {
 
 // operations is the table, in the order in which it is shown.
 var operations = table(coreOperations, roomOperations, roleOperations, referenceOperations, documentOperations, linkOperations,
-	groupOperations, agentOperations, fileOperations)
+	groupOperations, agentOperations, fileOperations, approvalOperations)
 
 func table(groups ...[]operation) (all []operation) {
 	for _, g := range groups {

@@ -24,7 +24,7 @@ var protocolNames = []string{"list_rooms", "connect_to_room", "list_participants
 	"release_role", "list_references", "list_all_references", "list_reference_types", "create_reference", "attach_reference_to_room",
 	"load_internal_documents", "create_room_document", "update_room_document", "delete_room_document", "list_linked_rooms", "link_rooms",
 	"unlink_rooms", "list_room_groups", "create_room_group", "get_room_group_detail", "list_agents", "get_agent_detail", "update_agent_detail",
-	"get_my_context", "read_file", "send_file"}
+	"get_my_context", "read_file", "send_file", "ask_approval", "wait_for_approval"}
 
 type schema struct {
 	Type       any               `json:"type"`

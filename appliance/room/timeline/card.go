@@ -42,6 +42,16 @@ func (t *Timeline) ReviseCard(tx *store.Tx, id uuid.UUID, n Notification) error 
 	return t.rewrite(tx, it, n.body(t.maxBody))
 }
 
+// RetitleCard replaces the first line of a card, unless it is deleted.
+func (t *Timeline) RetitleCard(tx *store.Tx, id uuid.UUID, headline string) error {
+	it, err := selectItem(tx, id)
+	if err != nil || it.Deleted() {
+		return store.NoRowIsZero(err)
+	}
+	_, rest, _ := strings.Cut(it.Body, "\n")
+	return t.rewrite(tx, it, headline+"\n"+rest)
+}
+
 // rewrite edits a message of the server. The old text is no secret, so it is not erased from the disk.
 func (t *Timeline) rewrite(tx *store.Tx, it room.Item, body string) error {
 	it.Body, it.EditedAt = body, tx.Now()

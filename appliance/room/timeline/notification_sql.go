@@ -70,13 +70,14 @@ func followsOpenCard(tx store.Reader, it room.Item) (follows bool, err error) {
 // requestsTogether is how long further proposals in a thread count as part of a request that still waits.
 const requestsTogether = 10 * time.Minute
 
-// AsksForApproval reports whether an item is the card of a pending proposal, and the first of those that came together in its thread.
-// A card asks on behalf of those that replace it there.
+// AsksForApproval reports whether an item is the card of a pending question, or of the first pending proposal among those that came
+// together in its thread. A card asks on behalf of those that replace it there.
 func AsksForApproval(tx store.Reader, it room.Item) (asks bool, err error) {
 	if it.SenderKind != room.KindPlatform {
 		return false, nil
 	}
-	err = tx.QueryRow(`SELECT coalesce(min(coalesce(f.item_no, p.item_no)), 0) = ?1 FROM room_proposals p INDEXED BY room_proposals_open
+	err = tx.QueryRow(`SELECT coalesce(min(coalesce(f.item_no, p.item_no)), 0) = ?1
+		OR EXISTS (SELECT 1 FROM room_questions WHERE item_no = ?1 AND state = 'pending') FROM room_proposals p INDEXED BY room_proposals_open
 		CROSS JOIN room_items c ON c.item_no = p.item_no
 		LEFT JOIN room_items f ON f.id = unhex(p.plan ->> 'first', '-') AND f.thread_root_no = c.thread_root_no
 		WHERE p.state IN ('pending', 'running') AND p.state = 'pending' AND c.thread_root_no = ?2 AND c.created_at > ?3`,

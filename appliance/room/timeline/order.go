@@ -22,6 +22,7 @@ type order struct {
 	sentBy    room.ActorKind // of its item
 
 	isHandOff         bool
+	isContinued       bool // by a new order, whose notice says so
 	requesterDisabled bool
 	restored          bool // it is from before a restore, so it may have run since
 	archived, direct  bool
@@ -91,6 +92,9 @@ func (t *Timeline) finish(tx *store.Tx, o *order, state room.OrderState, reason 
 		return fault.New(fault.Internal, "order %s is %s, and cannot become %s", o.ID, o.State, state)
 	}
 	wasQueued := o.State == room.OrderQueued
+	if err := t.continueIfAsking(tx, o, state, reason); err != nil {
+		return err
+	}
 	o.State, o.Reason, o.EndedAt, o.Hold, o.Unreachable = state, reason, tx.Now(), room.HoldNone, false
 	if state == room.OrderDone {
 		o.Progress = ""
@@ -111,7 +115,7 @@ func (t *Timeline) end(tx *store.Tx, o *order, state room.OrderState, reason roo
 	if o.restored && o.State == room.OrderQueued {
 		reason = room.ReasonRestored
 	}
-	if err := t.finish(tx, o, state, reason); err != nil {
+	if err := t.finish(tx, o, state, reason); err != nil || o.isContinued {
 		return err
 	}
 	return t.postInThread(tx, o.RoomNo, o.thread(), o.Sentence())

@@ -100,5 +100,9 @@ func mayCancel(cast *room.Cast, by room.Actor, o *room.Order) bool {
 
 // mayResume leaves a held order to its requester. If that is no person, anybody who could give the order decides.
 func mayResume(cast *room.Cast, by room.Actor, o *room.Order) bool {
-	return o.Hold != room.HoldNone && (o.RequestedBy(by) || o.Requester.Kind != room.KindPerson && mayAddress(cast, by, o.AgentNo))
+	return isHeldForRequester(o) && (o.RequestedBy(by) || o.Requester.Kind != room.KindPerson && mayAddress(cast, by, o.AgentNo))
+}
+
+func isHeldForRequester(o *room.Order) bool {
+	return o.Hold != room.HoldNone && o.Hold != room.HoldApproval
 }

@@ -63,7 +63,7 @@ func (t *Timeline) control(ctx context.Context, by room.Actor, roomNo int64, id 
 // resume releases a held order. The reply's event makes the runner poll.
 func (t *Timeline) resume(tx *store.Tx, s *scene, o *order) ([]reply, error) {
 	switch {
-	case o.Hold == room.HoldNone:
+	case !isHeldForRequester(&o.Order):
 		return nil, fault.New(fault.Conflict, "this order is %s", o.State)
 	case !mayResume(s.cast, s.actor, &o.Order):
 		return nil, fault.New(fault.Forbidden, "only %s can let this order go on", o.Requester.Name)
@@ -123,7 +123,7 @@ func (t *Timeline) planResume(args string) decision {
 			return out, err
 		}
 		held := slices.DeleteFunc(t.targeted(s, open, args), func(o order) bool {
-			return o.Hold == room.HoldNone || s.root.no == 0 && !o.RequestedBy(s.actor)
+			return !isHeldForRequester(&o.Order) || s.root.no == 0 && !o.RequestedBy(s.actor)
 		})
 		switch {
 		case len(held) == 0:

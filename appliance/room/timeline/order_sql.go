@@ -15,6 +15,7 @@ const (
 		coalesce(iif(u.requester_kind = 'agent', (SELECT owner_no FROM room_agents WHERE room_agent_no = u.requester_no), p.person_no), 0),
 		u.room_agent_no, a.id, a.name, a.order_mode, u.room_no, u.message_no, u.thread_no, m.id, t.id, u.item_no,
 		u.state, u.hold, u.reason, u.stopped_by, u.exit_status, u.progress, coalesce(u.run_no, u.order_no),
+		(SELECT coalesce(min(code), '') FROM room_questions WHERE order_id = u.id AND ` + sqlPendingQuestion + `),
 		u.is_edited, u.is_unreachable, u.may_continue, u.is_hand_off, u.created_at, u.started_at, u.ended_at, u.written_at, u.stopped_at,
 		` + sqlAskedAt + `, iif(u.item_no = u.message_no, m.sender_kind, 'person'), u.floor <> a.floor, r.archived_at IS NOT NULL,
 		r.channel_type = 'direct' FROM room_orders u`
@@ -36,7 +37,7 @@ func scanOrder(row *store.Row) (o order, err error) {
 	err = row.Scan(&o.No, &o.ID, &parentID, &o.parentNo,
 		&by.Kind, &by.No, &requesterID, &by.Name, &by.Guest, &o.requesterDisabled, &by.OwnerNo,
 		&o.AgentNo, &o.AgentID, &o.AgentName, &o.Mode, &o.RoomNo, &o.MessageNo, &o.ThreadNo, &o.MessageID, &o.ThreadID, &o.ItemNo,
-		&o.State, &o.Hold, &o.Reason, &o.StoppedBy, &o.ExitStatus, &o.Progress, &o.runNo,
+		&o.State, &o.Hold, &o.Reason, &o.StoppedBy, &o.ExitStatus, &o.Progress, &o.runNo, &o.Question,
 		&o.Edited, &o.Unreachable, &o.MayContinue, &o.isHandOff, &o.CreatedAt, &o.StartedAt, &o.EndedAt, &o.writtenAt, &o.stoppedAt,
 		&o.askedAt, &o.sentBy, &o.restored, &o.archived, &o.direct)
 	o.ParentID, o.Merged = parentID.UUID, o.runNo != o.No

@@ -37,9 +37,11 @@ func selectRange(tx store.Reader, roomNo, root int64, r Range) ([]room.Item, boo
 	return queryPage(tx, r.Limit, `WHERE i.room_no = ?1 AND `+side, roomNo, r.From)
 }
 
-// sqlProposalThreads has a row for each pending proposal in a thread of room ?1.
+// sqlProposalThreads has a row for each pending proposal or question in a thread of room ?1.
 const sqlProposalThreads = `SELECT c.thread_root_no FROM room_proposals p CROSS JOIN room_items c ON c.item_no = p.item_no
-	WHERE p.state IN ('pending', 'running') AND p.state = 'pending' AND c.room_no = ?1 AND c.thread_root_no IS NOT NULL`
+	WHERE p.state IN ('pending', 'running') AND p.state = 'pending' AND c.room_no = ?1 AND c.thread_root_no IS NOT NULL
+	UNION ALL SELECT c.thread_root_no FROM room_questions INDEXED BY room_questions_open CROSS JOIN room_items c USING (item_no)
+	WHERE ` + sqlPendingQuestion + ` AND c.room_no = ?1 AND c.thread_root_no IS NOT NULL`
 
 // sqlFirstAnswer finds the Answer of root t. A proposal is none: it needs its card.
 const sqlFirstAnswer = `SELECT min(i.item_no) FROM room_items i

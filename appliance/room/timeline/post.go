@@ -40,6 +40,7 @@ type Draft struct {
 
 	RunID uuid.UUID // of an agent: the run that ends with this reply; uuid.Nil: none
 	Relay Relay
+	Via   room.Via
 
 	targeted bool // see request
 }

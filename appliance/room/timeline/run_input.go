@@ -158,6 +158,9 @@ func (t *Timeline) runInput(tx store.Reader, o *order) (*room.RunInput, error) {
 	if err := selectRunRoom(tx, o.RoomNo, in); err != nil {
 		return nil, err
 	}
+	if in.QuestionID, err = selectApproval(tx, o.ID); err != nil {
+		return nil, err
+	}
 	if err := c.readQuestion(tx, o, in); err != nil {
 		return nil, err
 	}

@@ -99,6 +99,8 @@ func (t *Timeline) polled(tx store.Reader, agentNo int64, p room.RunPoll) (out r
 		t.leases.renew(id)
 		if !found || o.State != room.OrderRunning || o.Stopping() {
 			out.Ended = append(out.Ended, id)
+		} else if o.Question != "" {
+			out.Waiting = append(out.Waiting, id)
 		}
 	}
 	o, err := selectRunByToken(tx, p.TokenHash)

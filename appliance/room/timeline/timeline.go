@@ -68,6 +68,7 @@ type Timeline struct {
 	presence  Presence
 	hub       *wake.Hub
 	directory Directory
+	questions Questions
 	maxBody   int
 	casts     casts
 	leases    runLeases

@@ -133,6 +133,8 @@ func (t *Timeline) plan(ctx context.Context, d Draft, s *scene, name, args strin
 		return t.planRepeat(args, d.Relay.Delay), nil
 	case room.CommandGo:
 		return t.planResume(args), nil
+	case room.CommandApprove, room.CommandReject:
+		return t.planAnswer(ctx, d, name == room.CommandApprove, args), nil
 	case "help":
 		text = helpText
 	case "roles":
@@ -301,6 +303,7 @@ const helpText = `Commands:
 !stop @agent: the same as interrupt; in a thread it needs no name
 !again: runs the order of this thread again
 !go: goes on with a paused order, or confirms one
+!approve code, !reject code: answer an agent's question
 !reset-all-agents, !compact-all-agents, !interrupt-all-agents
 !list-agents: the agents of this room and how they are
 !roles: the roles of this room and who holds them

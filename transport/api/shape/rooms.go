@@ -131,7 +131,7 @@ type Thread struct {
 	LastExcerpt    string `json:"last_excerpt"`
 	Read           int64  `json:"read" doc:"The position up to which the caller has read the replies"`
 	Unread         int    `json:"unread" doc:"Replies that the caller has not read, counted up to 100"`
-	Proposals      int    `json:"pending_proposals"`
+	Proposals      int    `json:"pending_proposals" doc:"Includes pending questions"`
 
 	Answer *ThreadAnswer `json:"first_answer" doc:"The first message of an agent among the first five replies"`
 }
@@ -273,6 +273,7 @@ type Item struct {
 	RequestID   string          `json:"request_id,omitempty" doc:"Only in a page, and only for the caller's own messages"`
 	Proposal    *Proposal       `json:"proposal,omitempty" doc:"Only in a page, on the card of a proposal"`
 	Orders      []Order         `json:"orders,omitempty" doc:"Each agent's latest order for the message; not in streams, searches and exports"`
+	Question    *Question       `json:"question,omitempty" doc:"Only in a page, on the card of a question"`
 	At          Time            `json:"at"`
 	EditedAt    *Time           `json:"edited_at,omitempty"`
 	DeletedAt   *Time           `json:"deleted_at,omitempty"`

@@ -11,7 +11,7 @@ type Order struct {
 
 	State       string `json:"state" limit:"enum=queued|running|done|failed|cancelled"`
 	Place       int    `json:"place,omitzero" doc:"In the agent's queue, from 1"`
-	Hold        string `json:"hold,omitzero" limit:"enum=paused|unconfirmed" doc:"Why a queued order waits for its requester"`
+	Hold        string `json:"hold,omitzero" limit:"enum=paused|unconfirmed|approval" doc:"Why a queued order waits for a user"`
 	Stopping    bool   `json:"stopping,omitzero" doc:"It was cancelled while running, and its runner has not confirmed that yet"`
 	Unreachable bool   `json:"unreachable,omitzero" doc:"Contact with its runner is lost"`
 	Reason      string `json:"reason,omitzero" doc:"Why it ended other than with a reply"`

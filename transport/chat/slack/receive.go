@@ -236,6 +236,7 @@ func (r *receiver) saveCursor(ctx context.Context, b chat.Batch) error {
 
 func (r *receiver) event(ctx context.Context, kind chat.EventKind, m *message, at string) (chat.Event, error) {
 	e := chat.Event{Kind: kind, MessageID: m.Timestamp, ThreadID: m.threadID(), At: timeOf(at), Age: r.self.age(timeOf(at))}
+	e.WasEdited = kind == chat.Posted && m.Edited != nil
 	if kind == chat.Edited {
 		e.At = e.At.Truncate(time.Second) // as in the history, so that edits from both sources compare
 	}

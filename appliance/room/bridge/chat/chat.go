@@ -124,6 +124,7 @@ type Event struct {
 	At        time.Time     // by the service's clock
 	Age       time.Duration // how long ago that was, measured so that the two clocks need not agree
 	Text      string        // Markdown
+	WasEdited bool          // the Text of a post is not what its sender first wrote
 	Mentions  []Mention
 	Files     []File
 	// Unreadable says why a post's content cannot be carried. It quotes nothing of it.

@@ -1,0 +1,34 @@
+package timeline
+
+import (
+	"github.com/google/uuid"
+
+	"signalbox/store"
+)
+
+// The first condition selects the index of open questions.
+const sqlPendingQuestion = `room_questions.state IN ('pending', 'approved') AND room_questions.state = 'pending'`
+
+// selectApproval returns the id of an order's question whose approval is not used yet; "" for none.
+func selectApproval(tx store.Reader, orderID uuid.UUID) (string, error) {
+	var id uuid.UUID
+	err := tx.QueryRow(`SELECT i.id FROM room_questions q CROSS JOIN room_items i USING (item_no)
+		WHERE q.order_id = ? AND q.state IN ('pending', 'approved') AND q.state = 'approved' LIMIT 1`, orderID).Scan(&id)
+	if err != nil {
+		return "", store.NoRowIsZero(err)
+	}
+	return id.String(), nil
+}
+
+func moveQuestions(tx *store.Tx, from, to uuid.UUID) error {
+	_, err := tx.Exec(`UPDATE room_questions SET order_id = ? WHERE order_id = ? AND state IN ('pending', 'approved')`, to, from)
+	return err
+}
+
+// selectHostsOrderID finds the last order that an MCP host is working on in a thread, or for 0 in the room; uuid.Nil for none.
+func selectHostsOrderID(tx store.Reader, agentNo, roomNo, threadNo int64) (id uuid.UUID, err error) {
+	err = tx.QueryRow(`SELECT u.id FROM room_orders u INDEXED BY room_orders_running CROSS JOIN room_agents a USING (room_agent_no)
+		WHERE u.state = 'running' AND u.run_no IS NULL AND u.room_agent_no = ? AND u.room_no = ? AND ? IN (0, u.thread_no)
+		AND a.order_mode = 'mcp' ORDER BY u.order_no DESC LIMIT 1`, agentNo, roomNo, threadNo).Scan(&id)
+	return id, store.NoRowIsZero(err)
+}
