@@ -790,6 +790,7 @@ CREATE TABLE room_items (
   revision       INTEGER NOT NULL DEFAULT 0, -- numbers the edits and deletions of a room; 0: as posted
   edited_at      INTEGER,
   deleted_at     INTEGER,                   -- the row stays as a tombstone
+  streak         INTEGER NOT NULL DEFAULT 0, -- at least this many items right before it are by the same user
   UNIQUE (room_no, position),
   CHECK ((request_id IS NULL) = (request_digest IS NULL))
 ) STRICT;

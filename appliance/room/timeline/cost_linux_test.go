@@ -50,9 +50,9 @@ func newHistoryRig(t testing.TB, messages int) *historyRig {
 	for from := 1; from <= messages; from += step {
 		r.exec(`WITH RECURSIVE n(i) AS (SELECT ?1 UNION ALL SELECT i + 1 FROM n WHERE i < ?2)
 			INSERT INTO room_items (room_no, position, id, kind, sender_kind, sender_no, sender_id, sender_name, body, attachments,
-				automatic, created_at)
+				automatic, created_at, streak)
 			SELECT ?3, i, unhex(format('%032x', i)), 'message', 'person', 1, '', 'ann', ?4,
-				iif(i % 10 = 0, '[{"filename":"log","mxc":"' || i || '"}]', NULL), 0, i FROM n`,
+				iif(i % 10 = 0, '[{"filename":"log","mxc":"' || i || '"}]', NULL), 0, i, i - 1 FROM n`,
 			from, from+step-1, r.in.No, strings.Repeat("The Build is green. ", 20))
 	}
 	r.exec(`INSERT INTO room_attachments SELECT item_no, position FROM room_items WHERE attachments IS NOT NULL`)
@@ -70,6 +70,10 @@ func (r *historyRig) requests() map[string]func() {
 			if len(got.Hits) != 1 {
 				r.t.Errorf("%+v", got)
 			}
+		},
+		"count unread among one's own posts": func() { testkit.Must(r.log.Unread(ctx, r.ann)) },
+		"read a page of one's own posts": func() {
+			testkit.Must(r.log.Page(ctx, r.in.No, timeline.Range{Folded: true, Limit: 50, ReaderNo: r.ann.No}))
 		},
 		"edit": func() { testkit.Must(r.editor.Edit(ctx, r.ann, r.edited, uuid.NewString())) },
 		"post with a file and delete": func() {

@@ -133,9 +133,9 @@ func TestHistoryIsForMembers(t *testing.T) {
 	stranger.Admin = true
 	in := r.room(room.ChannelPublic, alice)
 	r.say(in, alice, "hi")
-	for _, by := range []room.Actor{eve, stranger} {
+	for by, called := range map[room.Actor]string{eve: in.Name, stranger: in.ID.String()} {
 		_, err := r.log.History(ctx, by, timeline.HistoryQuery{RoomID: in.ID})
-		if !fault.Is(err, fault.Forbidden) || !strings.Contains(fault.Message(err), in.ID.String()) {
+		if !fault.Is(err, fault.Forbidden) || !strings.Contains(fault.Message(err), called) {
 			t.Errorf("%s: %v", by.Name, err)
 		}
 	}

@@ -273,8 +273,10 @@ func insertItem(tx *store.Tx, i room.Item, digest []byte) (int64, error) {
 		attachments = string(i.Attachments)
 	}
 	res, err := tx.Exec(`INSERT INTO room_items (room_no, position, id, kind, sender_kind, sender_no, sender_id, sender_name,
-		on_behalf_of, body, thread_root_no, attachments, automatic, request_id, request_digest, created_at, ahead, over_turn_limit)
-		VALUES (?,?,?,?,?,?,?,?,nullif(?,''),?,?,?,?,nullif(?,''),?,?,?,?)`,
+		on_behalf_of, body, thread_root_no, attachments, automatic, request_id, request_digest, created_at, ahead, over_turn_limit, streak)
+		VALUES (?,?,?,?,?,?,?,?,nullif(?,''),?,?,?,?,nullif(?,''),?,?,?,?,
+			coalesce((SELECT streak + 1 FROM room_items
+				WHERE ?5 = 'person' AND room_no = ?1 AND position = ?2 - 1 AND sender_kind = ?5 AND sender_no = ?6), 0))`,
 		i.RoomNo, i.Position, i.ID, i.Kind, i.SenderKind, i.SenderNo, i.SenderID, i.SenderName, i.OnBehalfOf, i.Body,
 		threadNo, attachments, i.Automatic, i.RequestID, sum, i.At, i.At.Sub(tx.Now()).Microseconds(), i.OverTurnLimit)
 	return res.LastInsertID(), err

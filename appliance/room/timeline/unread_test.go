@@ -32,3 +32,25 @@ func TestAFailedRunAnswersButALoopStops(t *testing.T) {
 		t.Errorf("%d of 31 replies count as answers", answers)
 	}
 }
+
+func TestUnreadMessagesAreFoundBetweenOnesOwn(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, timeline.Options{})
+	ann, ben := r.person("ann"), r.person("ben")
+	in := r.room(room.ChannelPublic, ann, ben)
+	for _, sender := range []room.Actor{ben, ann, ann, ann, ben, ben, ann, ben, ann, ann} {
+		r.say(in, sender, "hello")
+	}
+	for reader, want := range map[room.Actor]int{ann: 4, ben: 6} {
+		if got, err := r.log.Unread(ctx, reader); err != nil || got[0].Count != want {
+			t.Errorf("%s: %+v, %v; want %d unread", reader.Name, got, err, want)
+		}
+	}
+	var streaks string
+	err := r.db.View(ctx, func(tx store.Reader) error {
+		return tx.QueryRow(`SELECT group_concat(streak, '' ORDER BY position) FROM room_items`).Scan(&streaks)
+	})
+	if err != nil || streaks != "0012010001" {
+		t.Errorf("streaks %s, %v", streaks, err)
+	}
+}
