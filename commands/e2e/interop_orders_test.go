@@ -14,8 +14,8 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-// deployScript logs each start, and ends with the exit status that the test leaves in a file.
-const deployScript = `echo "$ROOM_ARGS" >> deploys
+// gatedDeploy logs each start, and ends with the exit status that the test leaves in a file.
+const gatedDeploy = `echo "$ROOM_ARGS" >> deploys
 echo "uploading $ROOM_ARGS" > "$ROOM_PROGRESS"
 until [ -s "end-$ROOM_ARGS" ]; do sleep 0.1; done
 status=$(cat "end-$ROOM_ARGS")
@@ -30,7 +30,7 @@ func TestInteropOrdersOnPhones(t *testing.T) {
 		r.api("POST", "/people", nil, map[string]any{"name": name, "email": name + "@example.org", "password": "seven green lanterns"}, &user)
 		r.api("POST", r.room+"/people", nil, map[string]any{"person_ids": []string{user.ID}}, nil)
 	}
-	r.run("bot", deployScript, "--verb", "deploy VERSION")
+	r.run("bot", gatedDeploy, "--verb", "deploy VERSION")
 	end := func(status string) func([]string) any {
 		return func(version []string) any {
 			testkit.NoError(t, os.WriteFile(filepath.Join(r.dir, "end-"+version[0]), []byte(status), 0o600))

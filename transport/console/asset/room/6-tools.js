@@ -5,7 +5,7 @@ $('#room')?.addEventListener('pointerover', (/** @type {PointerEvent} */ {pointe
 });
 
 $('#room')?.addEventListener('click', (/** @type {{target: Element}} */ {target}) => {
-  if (!document.documentElement.classList.contains('touched') || target.closest('a, button, summary')) return;
+  if (!document.documentElement.classList.contains('touched') || target.closest('a:not(.from a), button, summary')) return;
   const tapped = target.closest('.messages > li:not(.tapped)');
   $('.tapped')?.classList.remove('tapped');
   tapped?.classList.add('tapped');

@@ -1,0 +1,39 @@
+package e2e
+
+import (
+	"os/exec"
+	"regexp"
+	"testing"
+
+	"signalbox/appliance/appliancetest/needs"
+	"signalbox/appliance/appliancetest/testkit"
+)
+
+func TestOrdersAreListedAndCancelledByCommand(t *testing.T) {
+	needs.WholeSuite(t)
+	t.Parallel()
+	r := newRunnerRig(t)
+	prints := func(pattern string, args ...string) []string {
+		t.Helper()
+		out, err := exec.CommandContext(t.Context(), r.server.binary, append(args, "--data-dir", r.server.dir)...).CombinedOutput()
+		found := regexp.MustCompile(pattern).FindStringSubmatch(string(out))
+		if err != nil || found == nil {
+			t.Fatalf("%v: %v: %s", args, err, out)
+		}
+		return found
+	}
+	prints(`@bot\. matches nobody in this room\. Did you mean @bot\?`, "rooms", "say", "plaza", "hello @bot.")
+	r.run("bot", hangs)
+	first := r.hanging()
+	second := prints(`order (\S+): Needs confirmation\. .*!go`, "rooms", "say", "plaza", "and this, @bot.")[1]
+	running := prints(`(\S+)\s+bot\s+running\s+Operator\s+@bot hang`, "rooms", "orders", "plaza")[1]
+	prints(`Cancelled\. bot was stopped by Operator before it began`, "rooms", "cancel", "plaza", second)
+	prints(`Cancelling\.`, "rooms", "cancel", "plaza", running)
+	r.childEnds(first)
+	testkit.Eventually(t, "no order is open", func() bool {
+		var open []any
+		r.api("GET", r.room+"/orders", nil, nil, &open)
+		return len(open) == 0
+	})
+	prints(`order \S+: Queued\.|order \S+: Running\.`, "rooms", "say", "plaza", "!again", "--thread", first)
+}
