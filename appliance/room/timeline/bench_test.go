@@ -85,3 +85,23 @@ func BenchmarkHistory(b *testing.B) {
 		}
 	}
 }
+
+// An order from its message to its reply, behind a queue.
+func BenchmarkOrder(b *testing.B) {
+	for _, queued := range []int{0, 200, 2000} {
+		b.Run(fmt.Sprintf("queued=%d", queued), func(b *testing.B) {
+			r := &runRig{rig: newRig(b, timeline.Options{})}
+			r.ann = r.person("Ann")
+			r.bot = r.agent("bot", r.ann)
+			r.in = r.room(room.ChannelPublic, r.ann, r.bot)
+			r.next("")
+			for i := range queued {
+				r.say(r.in, r.ann, fmt.Sprint("@bot waiting ", i))
+			}
+			for i := 0; b.Loop(); i++ {
+				r.say(r.in, r.ann, fmt.Sprint("@bot work ", i))
+				r.post(r.replyOf(r.poll(room.RunPoll{TokenHash: fmt.Sprintf("%064d", i)}).Run))
+			}
+		})
+	}
+}
