@@ -660,7 +660,8 @@ CREATE TABLE room_agents (
   watched          INTEGER CHECK (watched IN (0, 1)), -- being offline needs attention; NULL: nobody has chosen
   order_mode       TEXT    NOT NULL DEFAULT '' CHECK (order_mode IN ('', 'script', 'conversation', 'mcp')), -- '': it takes no orders
   verbs            TEXT    NOT NULL DEFAULT '', -- the usages that its script declares, one on each line
-  approvers        TEXT                     -- JSON array of users' ids; NULL: the default
+  approvers        TEXT,                    -- JSON array of users' ids; NULL: the default
+  has_new_key      INTEGER NOT NULL DEFAULT 0 CHECK (has_new_key IN (0, 1)) -- its key was replaced after order_mode was recorded
 ) STRICT;
 
 CREATE INDEX room_agents_owner ON room_agents (owner_no);
@@ -945,6 +946,11 @@ CREATE TABLE room_orders (
   started_at     INTEGER,
   ended_at       INTEGER,
   stopped_at     INTEGER,                   -- a typed stop also covers what was written before this and a bridge delivers later
+  host           TEXT    NOT NULL DEFAULT '', -- the connection of the MCP host that holds it, which lasts beyond its end
+  sequence       INTEGER NOT NULL DEFAULT 0, -- of the event by which that host got it
+  is_returned    INTEGER NOT NULL DEFAULT 0 CHECK (is_returned IN (0, 1)), -- the response with that event was written
+  has_reply      INTEGER NOT NULL DEFAULT 0 CHECK (has_reply IN (0, 1)), -- that host has posted an answer
+  also_for       TEXT    NOT NULL DEFAULT '[]', -- JSON: numbers of other requesters' orders that a host held when it handed this on
   CHECK ((ended_at IS NULL) = (state IN ('queued', 'running'))),
   CHECK (hold = '' OR state = 'queued')
 ) STRICT;
@@ -957,6 +963,7 @@ CREATE INDEX room_orders_by_requester ON room_orders (room_agent_no, requester_n
 CREATE INDEX room_orders_by_run ON room_orders (run_no) WHERE run_no IS NOT NULL;
 CREATE INDEX room_orders_by_thread ON room_orders (thread_no, room_agent_no);
 CREATE INDEX room_orders_failing ON room_orders (room_agent_no, room_no, item_no) WHERE is_failing = 1;
+CREATE INDEX room_orders_held ON room_orders (room_agent_no) WHERE host <> '';
 CREATE INDEX room_orders_open ON room_orders (room_no) WHERE ended_at IS NULL;
 CREATE INDEX room_orders_queued ON room_orders (room_agent_no) WHERE state = 'queued';
 CREATE INDEX room_orders_running ON room_orders (room_agent_no, thread_no) WHERE state = 'running' AND run_no IS NULL;
@@ -978,18 +985,6 @@ CREATE TABLE room_edit_recipients (
   room_agent_no INTEGER NOT NULL,
   PRIMARY KEY (item_no, room_agent_no)
 ) STRICT, WITHOUT ROWID;
-
--- The mentions that an MCP host has received, and has neither answered nor acknowledged.
-CREATE TABLE room_receipts (
-  room_agent_no INTEGER NOT NULL REFERENCES room_agents (room_agent_no) ON DELETE CASCADE,
-  item_no       INTEGER NOT NULL REFERENCES room_items (item_no) ON DELETE CASCADE,
-  sequence      INTEGER NOT NULL,           -- of the agent's event
-  connection_id TEXT    NOT NULL,           -- of the host; '' once another host may be using the connection
-  thread_posts  INTEGER NOT NULL DEFAULT 0, -- by the host in the mention's thread, since it received the mention
-  room_posts    INTEGER NOT NULL DEFAULT 0, -- the same at the top level of the room
-  PRIMARY KEY (room_agent_no, item_no)
-) STRICT, WITHOUT ROWID;
-CREATE INDEX room_receipts_by_item ON room_receipts (item_no);
 
 -- How far deleted agents were numbered: a new agent of the name begins above. The name '' stands for all agents that a
 -- restore has lost.

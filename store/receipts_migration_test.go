@@ -3,6 +3,7 @@ package store_test
 import (
 	"io/fs"
 	"slices"
+	"strings"
 	"testing"
 
 	"signalbox/store"
@@ -12,7 +13,6 @@ import (
 
 // Agent 9 and item 9 have been deleted.
 const beforeRoomReceipts = `
-DROP TABLE room_receipts;
 INSERT INTO room_agents (room_agent_no, id, name, description, connector_type, connection_model, profile, tools, models, metadata,
 		key_hash, key_set_at, created_at, updated_at)
 	SELECT column1, randomblob(16), 'bot' || column1, '', 'external', 'always_on', '{}', '[]', '[]', '{}', hex(randomblob(32)), 0, 0, 0
@@ -21,6 +21,7 @@ INSERT INTO rooms (room_no, id, name, description, instructions, channel_type, c
 	created_at, updated_at) VALUES (1, randomblob(16), 'ops', '', '', 'channel_public', 0, 'public', 'public', 0, 0, 0);
 INSERT INTO room_items (item_no, room_no, position, id, kind, sender_kind, sender_no, sender_id, sender_name, body, automatic, created_at)
 	SELECT column1, 1, column1, randomblob(16), 'message', 'person', 1, 'ann', 'Ann', 'hello', 0, 0 FROM (VALUES (1), (2));
+INSERT INTO room_members (room_no, room_agent_no, listening, joined_position, joined_at) VALUES (1, 1, 0, 0, 0);
 INSERT INTO meta (key, value) SELECT column1, CAST(column2 AS BLOB) FROM (VALUES
 	('rooms_receipts:1', '[{"sequence":5,"item_no":1,"room_no":1,"thread_no":1,"connection_id":"c1","thread_posts":2,"room_posts":3},
 		{"sequence":6,"item_no":2,"room_no":1,"thread_no":2,"connection_id":"","thread_posts":0,"room_posts":0},
@@ -30,9 +31,8 @@ INSERT INTO meta (key, value) SELECT column1, CAST(column2 AS BLOB) FROM (VALUES
 	('rooms_other', 'not JSON'));
 `
 
-func TestUpgradeMovesReceiptsOutOfMeta(t *testing.T) {
-	t.Parallel()
-	names, err := fs.Glob(migrations.FS, "*_room_receipts.sql")
+func migrationScript(t *testing.T, pattern string) string {
+	names, err := fs.Glob(migrations.FS, pattern)
 	if err != nil || len(names) != 1 {
 		t.Fatalf("scripts %q; %v", names, err)
 	}
@@ -40,9 +40,33 @@ func TestUpgradeMovesReceiptsOutOfMeta(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return string(script)
+}
+
+func TestUpgradeMakesOrdersOfReceipts(t *testing.T) {
+	t.Parallel()
+	_, toOrders, _ := strings.Cut(migrationScript(t, "*_host_orders.sql"), "\n\n") // the database has the new columns
+	var orders []string
+	err := storetest.Open(t).Update(t.Context(), "upgrade", func(tx *store.Tx) (err error) {
+		if _, err := tx.Exec(beforeRoomReceipts + migrationScript(t, "*_room_receipts.sql") + toOrders); err != nil {
+			return err
+		}
+		orders, err = store.Column[string](tx, `SELECT json_array(room_agent_no, message_no, requester_name, state, host, sequence)
+			FROM room_orders ORDER BY order_no`)
+		return err
+	})
+	// Agent 12 has left the room.
+	if want := []string{`[1,1,"Ann","running","c1",5]`, `[1,2,"Ann","running","gone",6]`}; err != nil || !slices.Equal(orders, want) {
+		t.Errorf("orders %q, %v; want %q", orders, err, want)
+	}
+}
+
+func TestUpgradeMovesReceiptsOutOfMeta(t *testing.T) {
+	t.Parallel()
+	script := migrationScript(t, "*_room_receipts.sql")
 	var receipts, keys []string
-	err = storetest.Open(t).Update(t.Context(), "upgrade", func(tx *store.Tx) (err error) {
-		if _, err := tx.Exec(beforeRoomReceipts + string(script)); err != nil {
+	err := storetest.Open(t).Update(t.Context(), "upgrade", func(tx *store.Tx) (err error) {
+		if _, err := tx.Exec(beforeRoomReceipts + script); err != nil {
 			return err
 		}
 		receipts, err = store.Column[string](tx, `SELECT json_array(room_agent_no, item_no, sequence, connection_id, thread_posts, room_posts)

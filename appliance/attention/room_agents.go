@@ -66,7 +66,7 @@ func (v survey) offlineRoomAgent(a roomAgent) error {
 		case a.isSuspended:
 			c.Title += ": its owner is disabled"
 			c.Detail = "its key is refused; give the agent to somebody else with --hand-over-to and start it again, or delete it"
-		case a.hasReceipts:
+		case a.hasHostAtWork:
 			c.Title = a.program() + " took a message and has not been heard since"
 			c.Detail = "Signalbox cannot tell whether it still works on it, or has stopped"
 		}
@@ -86,7 +86,7 @@ func (v survey) offlineRoomAgent(a roomAgent) error {
 // workTime is how long an MCP host that took a message may be silent before needs_attention rules report it. It makes no requests
 // while it works, which often takes longer than its connection lasts. Another message cannot wait that long, since it would expire.
 func (v survey) workTime(a roomAgent) (time.Duration, error) {
-	if !a.hasReceipts || a.isSuspended {
+	if !a.hasHostAtWork || a.isSuspended {
 		return 0, nil
 	}
 	unheard, err := v.unheard(a.no, v.src.Connections.List(a.no))
@@ -146,7 +146,7 @@ func (v survey) hasActiveHost(agentNo int64, conns []connection.Info) (bool, err
 		if !c.Idle {
 			return true, nil
 		}
-		isBusy, err := holdsReceipt(v.tx, agentNo, c.ConnectionID)
+		isBusy, err := awaitsHost(v.tx, agentNo, c.ConnectionID)
 		if isBusy || err != nil {
 			return isBusy, err
 		}

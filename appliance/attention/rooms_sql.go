@@ -18,18 +18,20 @@ type roomAgent struct {
 	hasRuns bool // queued for its runner
 
 	wantsWatch, hasRunner, isSuspended bool
-	hasReceipts                        bool // mentions that an MCP host took and has not answered
+	hasHostAtWork                      bool // an MCP host took an order and has not answered
 }
+
+const sqlUnanswered = `SELECT 1 FROM room_orders INDEXED BY room_orders_held WHERE host <> '' AND state = 'running' AND NOT has_reply`
 
 // sqlRoomAgent selects the fields of a roomAgent from room_agents a.
 const sqlRoomAgent = `SELECT a.room_agent_no, a.id, a.name, ` + room.AgentWatchedSQL + ` AS wants_watch,
 	a.order_mode IN ('script', 'conversation'),
 	EXISTS (SELECT 1 FROM people p WHERE p.person_no = a.owner_no AND p.agents_suspended),
-	EXISTS (SELECT 1 FROM room_receipts t WHERE t.room_agent_no = a.room_agent_no),
+	EXISTS (` + sqlUnanswered + ` AND room_agent_no = a.room_agent_no),
 	EXISTS (SELECT 1 FROM room_orders r WHERE r.room_agent_no = a.room_agent_no AND r.state = 'queued' AND r.hold = '') AS has_runs FROM room_agents a `
 
 func scanRoomAgent(row *store.Row) (a roomAgent, err error) {
-	err = row.Scan(&a.no, &a.id, &a.name, &a.wantsWatch, &a.hasRunner, &a.isSuspended, &a.hasReceipts, &a.hasRuns)
+	err = row.Scan(&a.no, &a.id, &a.name, &a.wantsWatch, &a.hasRunner, &a.isSuspended, &a.hasHostAtWork, &a.hasRuns)
 	return a, err
 }
 
@@ -43,9 +45,9 @@ func countListeningAgents(tx store.Reader) (n int64, err error) {
 	return n, err
 }
 
-// holdsReceipt reports whether an MCP host has a mention that it has neither answered nor acknowledged.
-func holdsReceipt(tx store.Reader, agentNo int64, connectionID string) (holds bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_receipts WHERE room_agent_no = ? AND connection_id = ?)`, agentNo, connectionID).Scan(&holds)
+// awaitsHost reports whether an MCP host runs an order that it has not answered.
+func awaitsHost(tx store.Reader, agentNo int64, connectionID string) (holds bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (`+sqlUnanswered+` AND room_agent_no = ? AND host = ?)`, agentNo, connectionID).Scan(&holds)
 	return holds, err
 }
 

@@ -18,7 +18,7 @@ func TestConversationTools(t *testing.T) {
 		few := r.host("bot", version, "tools=conversation").lists("")
 		text, err := json.Marshal(few)
 		t.Logf("%d of %d tools, %d bytes", len(few), len(all), len(text))
-		if err != nil || len(few) != 9 || len(all) < 40 || len(text) > 12_000 {
+		if err != nil || len(few) != 13 || len(all) < 40 || len(text) > 13_000 {
 			t.Errorf("the set is not small: %v", err)
 		}
 	}

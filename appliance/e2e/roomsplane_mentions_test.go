@@ -52,10 +52,13 @@ func TestMCPMentionsComeOnceOverRestarts(t *testing.T) {
 					t.Fatalf("%s, want %q", text, want)
 				}
 			}
-			crash := func() {
+			crash := func(whileDown ...string) {
 				s.Faults.FailCommits(fault.New(fault.Unavailable, "killed"))
 				s.Stop()
 				s.Faults.FailCommits(nil)
+				for _, statement := range whileDown {
+					s.Write(statement)
+				}
 				s.Restart()
 			}
 
@@ -70,19 +73,21 @@ func TestMCPMentionsComeOnceOverRestarts(t *testing.T) {
 
 			first := host("first")
 			gets(first, "@bot one", "@bot two")
-			s.Eventually("the offer on disk", func() bool {
-				return s.Count(`SELECT count(*) FROM room_connections WHERE state LIKE '%"offered"%'`) == 1
-			})
-			crash() // while the model thinks
+			s.Eventually("the response on record", func() bool { return s.Count(`SELECT count(*) FROM room_orders WHERE is_returned`) == 2 })
+			crash(`UPDATE room_orders SET is_returned = 0 WHERE order_no = 2`) // as if the crash had cut off its response
 			gets(host("second"))
-			if version == "2026-07-28" { // nothing shows that this is still the same host
-				gets(first, "@bot one", "@bot two")
+			if version == "2025-11-25" { // without a session, nothing shows that this is still the same host
+				gets(first, "@bot two")
 			}
 			gets(first)
 			crash()
 			gets(host("third"))
 			if n := s.Count(`SELECT count(*) FROM room_handled`); n != 4 {
 				t.Errorf("%d mentions are handled, want 4", n)
+			}
+			want := map[string]string{"2025-11-25": "done,done", "2026-07-28": "failed,failed"}[version]
+			if got := s.Text(`SELECT group_concat(state) FROM room_orders`); got != want {
+				t.Errorf("the orders are %s, want %s", got, want)
 			}
 		})
 	}

@@ -13,7 +13,6 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/needs"
-	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/timeline"
 	"signalbox/transport/roommcp"
@@ -124,196 +123,90 @@ func (r *mentionRig) silence() {
 
 func (r *mentionRig) expireMentions() { r.s.Clock.Advance(16 * time.Minute) }
 
-// wantNotices wants one notice in the thread of each of these messages, and no other, however often the server checks.
-func (r *mentionRig) wantNotices(roots ...string) {
+// wantOrders wants these states and reasons, and so many notices, however often the server checks.
+func (r *mentionRig) wantOrders(want string, notices int) {
 	r.t.Helper()
 	r.s.Clock.Advance(timeline.RunSweepEvery)
 	r.s.Clock.Advance(timeline.RunSweepEvery)
-	got := r.s.Text(`SELECT coalesce(group_concat(t.body, ', ' ORDER BY t.item_no), '') FROM room_items n
-		JOIN room_items t ON t.item_no = n.thread_root_no WHERE n.automatic AND n.body LIKE '%not known whether%'`)
-	if want := strings.Join(roots, ", "); got != want {
-		r.t.Fatalf("notices in the threads of %q, want %q", got, want)
+	got := r.s.Text(`SELECT coalesce(group_concat(trim(state || ' ' || reason), ', ' ORDER BY order_no), '') FROM room_orders`)
+	if n := r.s.Count(`SELECT count(*) FROM room_items WHERE automatic AND thread_root_no IS NOT NULL`); got != want || int(n) != notices {
+		r.t.Fatalf("orders %q and %d notices, want %q and %d", got, n, want, notices)
 	}
 }
 
-func runMentionCases(t *testing.T, cases map[string]func(*mentionRig)) {
-	needs.Time(t)
+func TestTheServerEndsWhatAnMCPHostLeavesOpen(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
-	for name, play := range cases {
+	for name, play := range map[string]func(*mentionRig){
+		"the host dies": func(r *mentionRig) {
+			r.receives("@bot one", "@bot two")
+			r.repliesTo("@bot one")
+			r.silence()
+			r.wantOrders("running, running", 1)
+			r.s.Clock.Advance(roommcp.DefaultIdle)
+			r.s.Eventually("the session has ended", func() bool {
+				r.s.Clock.Advance(timeline.RunSweepEvery)
+				return r.s.Count(`SELECT count(*) FROM room_orders WHERE state = 'running'`) == 0
+			})
+			r.wantOrders("done, failed unconfirmed", 2)
+			r.replaceHost()
+			r.gets()
+			r.saysInThread("@bot two", "!again")
+			r.gets("@bot two")
+		},
+		"the server restarts while it works": func(r *mentionRig) {
+			r.receives("@bot one")
+			r.s.Restart()
+			r.wantOrders("running", 0)
+			r.gets()
+			r.wantOrders("done no_output", 0)
+		},
+		"the server restarts without it": func(r *mentionRig) {
+			r.receives("@bot one")
+			r.silence()
+			r.wantOrders("running", 1)
+			r.s.Restart()
+			r.wantOrders("failed unconfirmed", 2)
+		},
+		"no host comes back": func(r *mentionRig) {
+			r.gets()
+			speak(r.t, r.s, r.plaza, "@bot one")
+			r.expireMentions()
+			r.wantOrders("failed expired", 1)
+		},
+		"the database is restored": func(r *mentionRig) {
+			r.receives("@bot one")
+			speak(r.t, r.s, r.plaza, "@bot two")
+			restoreServer(r.t, r.s, backUpServer(r.t, r.s))
+			r.wantOrders("failed restored, failed restored", 2)
+			r.replaceHost()
+			r.gets()
+		},
+		"the agent is deleted": func(r *mentionRig) {
+			r.receives("@bot one")
+			must(r.t, r.s.Try("DELETE", "/room-agents/"+r.bot.AgentID.String(), nil, nil))
+			r.wantOrders("", 1)
+		},
+		"a Switch client takes over": func(r *mentionRig) {
+			r.gets()
+			speak(r.t, r.s, r.plaza, "@bot one")
+			request(r.t, r.s, "GET", "/agents/"+r.bot.AgentID.String()+"/events?start_from=0&timeout=0", "",
+				"Authorization", "Bearer "+r.bot.Token.Reveal())
+			speak(r.t, r.s, r.plaza, "@bot two")
+			r.s.Eventually("the delivery on disk", func() bool { return r.s.Count(`SELECT count(*) FROM room_handled`) == 1 })
+			r.wantOrders("done passed_on", 0)
+		},
+		"a Switch client stays": func(r *mentionRig) {
+			r.gets()
+			stream, _ := join(r.t, "sse", r.bot, opening(covering))
+			r.gets()
+			speak(r.t, r.s, r.plaza, "@bot one")
+			next(r.t, stream, "message", nil)
+			r.wantOrders("", 0)
+		},
+	} {
 		for _, version := range []string{mcpWithSessions, mcpWithoutSessions} {
 			t.Run(name+"/"+version, func(t *testing.T) { play(newMentionRig(t, version)) })
 		}
 	}
-}
-
-func TestSendersLearnOfMentionsThatAnMCPHostLeftOpen(t *testing.T) {
-	needs.WholeSuite(t)
-	runMentionCases(t, map[string]func(*mentionRig){
-		"two mentions and one post": func(r *mentionRig) {
-			r.receives("@bot one", "@bot two")
-			r.posts()
-			r.wantNotices()
-			r.silence()
-			r.wantNotices("@bot one", "@bot two")
-			r.replaceHost()
-			r.gets()
-		},
-		"the host is back at once": func(r *mentionRig) {
-			r.receives("@bot one", "@bot two")
-			r.posts()
-			r.replaceHost()
-			r.gets()
-			r.receives("@bot three")
-			r.posts()
-			r.silence()
-			r.wantNotices("@bot one", "@bot two")
-		},
-		"two senders": func(r *mentionRig) {
-			r.call(r.connect(r.owl), "post_message", object{"room_id": r.plaza, "body": "@bot one"})
-			speak(r.t, r.s, r.plaza, "@bot two")
-			r.gets("@bot one", "@bot two")
-			r.posts()
-			r.silence()
-			r.wantNotices("@bot one", "@bot two")
-		},
-		"one of three has a reply in its thread": func(r *mentionRig) {
-			r.receives("@bot one", "@bot two", "@bot three")
-			r.posts()
-			r.repliesTo("@bot two")
-			r.silence()
-			r.wantNotices("@bot one", "@bot three")
-		},
-		"two mentions in a thread and one reply": func(r *mentionRig) {
-			speak(r.t, r.s, r.plaza, "@bot one")
-			r.saysInThread("@bot one", "@bot two")
-			r.gets("@bot one", "@bot two")
-			r.repliesTo("@bot one")
-			r.silence()
-			r.wantNotices("@bot one")
-		},
-		"two rooms and no host comes back": func(r *mentionRig) {
-			speak(r.t, r.s, r.plaza, "@bot one")
-			speak(r.t, r.s, r.den, "@bot two")
-			r.gets("@bot one", "@bot two")
-			r.posts()
-			r.silence()
-			r.wantNotices()
-			r.expireMentions()
-			r.wantNotices("@bot two")
-		},
-		"the second host dies too": func(r *mentionRig) {
-			r.receives("@bot one")
-			r.silence()
-			r.replaceHost()
-			r.gets("@bot one")
-			r.silence()
-			r.replaceHost()
-			r.gets()
-			r.wantNotices("@bot one")
-		},
-		"the host ends without any post": func(r *mentionRig) {
-			r.receives("@bot one")
-			must(r.t, r.host.Close())
-			r.silence()
-			r.expireMentions()
-			r.wantNotices("@bot one")
-		},
-		"the server crashes in between": func(r *mentionRig) {
-			r.receives("@bot one", "@bot two")
-			r.posts()
-			r.s.Faults.FailCommits(fault.New(fault.Unavailable, "killed"))
-			r.s.Stop()
-			r.s.Faults.FailCommits(nil)
-			r.s.Restart()
-			r.wantNotices()
-			r.silence()
-			r.wantNotices("@bot one", "@bot two")
-			r.s.Restart()
-			r.wantNotices("@bot one", "@bot two")
-		},
-	})
-}
-
-func TestReceiptsOfADeletedAgentAreRemoved(t *testing.T) {
-	t.Parallel()
-	r := newMentionRig(t, mcpWithSessions)
-	r.receives("@bot one")
-	const receipts = `SELECT count(*) FROM room_receipts`
-	if r.s.Count(receipts) != 1 {
-		t.Fatal("the mention has no receipt")
-	}
-	must(t, r.s.Try("DELETE", "/room-agents/"+r.bot.AgentID.String(), nil, nil))
-	r.wantNotices()
-	if r.s.Count(receipts) != 0 {
-		t.Error("the receipt is still there")
-	}
-}
-
-func TestOrdinaryUseOfMCPCausesNoNotice(t *testing.T) {
-	needs.WholeSuite(t)
-	cases := map[string]func(*mentionRig){
-		"one mention and one post": func(r *mentionRig) {
-			r.receives("@bot one")
-			r.posts()
-		},
-		"two mentions and two posts": func(r *mentionRig) {
-			r.receives("@bot one", "@bot two")
-			r.posts()
-			r.posts()
-		},
-		"a restart between two posts": func(r *mentionRig) {
-			r.receives("@bot one", "@bot two")
-			r.posts()
-			r.s.Restart()
-			r.posts()
-		},
-		"a post and a reply": func(r *mentionRig) {
-			r.receives("@bot one", "@bot two")
-			r.posts()
-			r.repliesTo("@bot two")
-		},
-		"one post for both and the next wait": func(r *mentionRig) {
-			r.receives("@bot one", "@bot two")
-			r.posts()
-			r.gets()
-		},
-		"an orderly end": func(r *mentionRig) {
-			r.receives("@bot one", "@bot two")
-			r.posts()
-			if r.version == mcpWithoutSessions { // it has no way to say that it ends
-				r.posts()
-			}
-			must(r.t, r.host.Close())
-		},
-		"a slow host": func(r *mentionRig) {
-			r.receives("@bot one")
-			r.silence()
-			r.wantNotices()
-			r.posts()
-		},
-		"the next host answers": func(r *mentionRig) {
-			r.receives("@bot one")
-			r.silence()
-			r.replaceHost()
-			r.gets("@bot one")
-			r.posts()
-		},
-		"the sender stopped it": func(r *mentionRig) {
-			r.receives("@bot one")
-			r.saysInThread("@bot one", "!stop")
-		},
-		"the sender deleted it": func(r *mentionRig) {
-			r.receives("@bot one")
-			must(r.t, r.s.Try("DELETE", "/room-messages/"+r.idOf("@bot one"), nil, nil))
-		},
-	}
-	for name, play := range cases {
-		cases[name] = func(r *mentionRig) {
-			play(r)
-			r.silence()
-			r.expireMentions()
-			r.wantNotices()
-		}
-	}
-	runMentionCases(t, cases)
 }

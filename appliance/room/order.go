@@ -56,6 +56,10 @@ const (
 // The reasons for which the server ends one.
 const (
 	ReasonNoResult       OrderReason = "no_result"
+	ReasonUnconfirmed    OrderReason = "unconfirmed"
+	ReasonPassedOn       OrderReason = "passed_on"
+	ReasonClientChanged  OrderReason = "client_changed"
+	ReasonBridgeBehind   OrderReason = "bridge_behind"
 	ReasonRestored       OrderReason = "restored"
 	ReasonNotApproved    OrderReason = "not_approved"
 	ReasonExpired        OrderReason = "expired"
@@ -101,7 +105,8 @@ type Order struct {
 
 	Merged      bool // it shares the run of a later order
 	Edited      bool // its message was edited after it had started
-	Unreachable bool // contact with its runner is lost
+	Unreachable bool // contact with its runner or MCP host is lost
+	Replied     bool // its MCP host has posted an answer, which need not be the last
 	MayContinue bool // it has ended without evidence that the work has
 
 	CreatedAt, StartedAt, EndedAt time.Time

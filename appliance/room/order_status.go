@@ -26,7 +26,10 @@ var outcomes = map[OrderReason]string{
 	ReasonExpired:     "did not get to this message in time.",
 	ReasonTurnLimit: "has reached its limit of turns with other agents. " +
 		"It answers them again once a user addresses it or writes in this thread.",
-	ReasonUnknown: "ended without a reply. A notice in the thread may say why.",
+	ReasonUnconfirmed: "has not confirmed this message, and its MCP host has left. " +
+		"It may have done some or all of the work, or still do so. Check that before you ask again.",
+	ReasonPassedOn: "got this message through a client that reports no outcome.",
+	ReasonUnknown:  "ended without a reply. A notice in the thread may say why.",
 }
 
 // causes are the clauses of the reasons that can end an order at any time.
@@ -41,6 +44,8 @@ var causes = map[OrderReason]string{
 	ReasonGuestsRevoked:  "the permission for guests was revoked",
 	ReasonAgentRemoved:   "it was removed from the room",
 	ReasonChannelGone:    "the channel was disconnected while a correction or a stop may have been waiting there",
+	ReasonBridgeBehind:   "the bridge had not caught up, and a correction or a stop may have been waiting in the channel",
+	ReasonClientChanged:  "it now has another kind of client",
 	ReasonArchived:       "the room was archived",
 }
 
@@ -114,9 +119,14 @@ func (o *Order) working() string {
 		text = "waits for the answer to question " + o.Question + "."
 	case o.Edited:
 		text = "is working on the text before the edit."
+	case o.Replied:
+		text = "has replied, and may still be working on this."
 	}
-	if o.Unreachable {
+	switch {
+	case o.Unreachable && o.Mode.HasRunner():
 		text += " Its runner cannot be reached, so the work may have finished or may still be running."
+	case o.Unreachable:
+		text += " Its MCP host has not been heard for a while, so it may be busy or may have stopped."
 	}
 	return text
 }
@@ -126,20 +136,24 @@ func (o *Order) outcome() string {
 	switch {
 	case o.Reason == OrderReason(RunFailed) && o.ExitStatus != 0:
 		return fmt.Sprintf("failed with exit status %d.%s", o.ExitStatus, seeOwner)
+	case o.Reason == OrderReason(RunNoOutput) && !o.Mode.HasRunner():
+		return "has received this, and has moved on without a reply in the thread."
 	case o.Reason == OrderReason(RunNoOutput) && o.Mode != ModeScript:
 		return "has read this and has nothing to say."
 	case isFixed:
 		return text
+	case o.Reason == "" && o.Replied:
+		return "has replied."
 	case o.Reason == "":
 		return "has finished."
 	case o.State == OrderDone:
 		return "had already finished when it was asked to stop" + o.cancelledBy() + "."
+	case o.MayContinue && !o.Mode.HasRunner():
+		return "had already received this when it was cancelled" + o.cancelledBy() + "."
 	case o.StartedAt.IsZero() && o.Reason == ReasonStopped:
 		return "was stopped" + o.cancelledBy() + " before it began."
 	case o.StartedAt.IsZero():
 		return "did not start on this message: " + o.Reason.Cause() + "."
-	case !o.Mode.HasRunner():
-		return "had already received this when it was cancelled" + o.cancelledBy() + "."
 	}
 	return "was stopped" + o.cancelledBy() + ". It may have done some or all of the work."
 }

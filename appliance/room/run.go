@@ -9,6 +9,9 @@ import (
 // HeaderRun makes a post the reply of the run that it names.
 const HeaderRun = "X-Signalbox-Run-Id"
 
+// RunnerArtifact is what a runner declares as its client, so that its socket does not count as a Switch client.
+const RunnerArtifact = "signalbox-runner"
+
 // CodeRunEnded refuses a second outcome of a run.
 const CodeRunEnded = "run_ended"
 

@@ -93,7 +93,7 @@ func buildRooms(ctx context.Context, b *base, s *services) (plane, error) {
 		workers: []worker{
 			{"room event retention", eventSweepEvery, p.feed.Sweep},
 			{"room runs", timeline.RunSweepEvery, p.timeline.SweepRuns},
-			{"unanswered mentions", timeline.RunSweepEvery, p.sweepReceipts},
+			{"orders of MCP hosts", timeline.RunSweepEvery, p.sweepHosts},
 			{"deleted rooms", retentionEvery, p.directory.PurgeDeleted},
 			{"room files", retentionEvery, p.pruning.Guard(p.sweepMedia)},
 		},
@@ -213,10 +213,16 @@ func (p *rooms) sweepConnections(ctx context.Context) error {
 	return nil
 }
 
-// sweepReceipts runs with MCP turned off too, because hosts of an earlier run may have left mentions open.
-func (p *rooms) sweepReceipts(ctx context.Context) (int, error) {
-	return p.timeline.SweepReceipts(ctx, func(h timeline.Host) bool {
-		return slices.ContainsFunc(p.connections.List(h.AgentNo), func(c connection.Info) bool { return c.ConnectionID == h.ConnectionID })
+// sweepHosts runs with MCP turned off too, because hosts of an earlier run may have left orders open.
+func (p *rooms) sweepHosts(ctx context.Context) (int, error) {
+	return p.timeline.SweepHosts(ctx, func(h timeline.Host) timeline.HostState {
+		switch {
+		case slices.ContainsFunc(p.connections.List(h.AgentNo), func(c connection.Info) bool { return c.ConnectionID == h.ConnectionID }):
+			return timeline.HostConnected
+		case p.mcp != nil && p.mcp.HasSession(h.ConnectionID):
+			return timeline.HostSilent
+		}
+		return timeline.HostGone
 	})
 }
 

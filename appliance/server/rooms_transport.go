@@ -27,6 +27,7 @@ func (p *rooms) buildTransports(s *services) {
 		Agents:   p.identity,
 		Registry: p.connections,
 		Feed:     p.feed,
+		Clients:  p.timeline,
 		Clock:    p.clock,
 		Log:      log,
 		Metrics:  delivered,
@@ -58,7 +59,7 @@ func (p *rooms) buildTransports(s *services) {
 			Operations:  table,
 			Connections: p.connections,
 			Feed:        p.feed,
-			Receipts:    p.timeline,
+			Orders:      p.timeline,
 			Grants:      p.grants,
 			// Closures, because the REST API is built later.
 			Granted: func() []roommcp.GrantedTool { return grantedTools(s) },

@@ -38,6 +38,7 @@ func (v *Server) longPoll(w http.ResponseWriter, r *http.Request, c caller) erro
 		return err
 	}
 	defer held.Release()
+	defer v.serveClient(r.Context(), a)()
 	return transport.Guarded(w, r, held, func(w http.ResponseWriter, r *http.Request) error { return v.answerPoll(w, r, a, q) })
 }
 

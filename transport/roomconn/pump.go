@@ -65,6 +65,7 @@ type pump struct {
 
 	right   *right.Right
 	unwatch func() bool // stops the wake at the end of the right
+	served  func()      // ends its count as a Switch client
 
 	cursor  int64        // read cursor
 	pending []feed.Event // rest of the page that was read last
@@ -303,6 +304,7 @@ func (p *pump) arrived() {
 // close ends the attach; the connection stays, detached, unless another stream holds it by now.
 func (p *pump) close() {
 	p.unwatch()
+	p.served()
 	p.right.Release()
 	p.reader.Close()
 	p.stream.Detach()

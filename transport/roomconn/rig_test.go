@@ -112,7 +112,7 @@ func newRig(t testing.TB, opts ...option) *rig {
 	if r.group, err = session.NewGroup(r.loops, zerolog.Nop(), nil); err != nil {
 		t.Fatal(err)
 	}
-	r.server = New(r.group, Services{Agents: r, Registry: r.reg, Feed: r.feed, Clock: r.loops, Log: zerolog.Nop()}, r.opts)
+	r.server = New(r.group, Services{Agents: r, Registry: r.reg, Feed: r.feed, Clients: r, Clock: r.loops, Log: zerolog.Nop()}, r.opts)
 	mux := http.NewServeMux()
 	r.server.Routes(mux)
 	r.http = httptest.NewServer(transport.Front{Log: zerolog.Nop(), WriteTimeout: r.opts.WriteTimeout}.Wrap(transport.Mux(mux)))
@@ -476,3 +476,6 @@ func (r *rig) status(a room.Agent, method, path, body string) (int, string) {
 }
 
 func asStatus[T error](err error, to *T) bool { return errors.As(err, to) }
+
+// ServeClient records nothing, because the rig has no orders.
+func (r *rig) ServeClient(context.Context, int64) (func(), error) { return func() {}, nil }

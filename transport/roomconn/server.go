@@ -54,11 +54,17 @@ type Feed interface {
 	CountMissed(ctx context.Context, agentNo, roomNo, base, through int64) (n int64, floor bool, err error)
 }
 
+// Clients records which agents a Switch client serves; *timeline.Timeline is one.
+type Clients interface {
+	ServeClient(ctx context.Context, agentNo int64) (done func(), err error)
+}
+
 // Services are what the streams are wired to.
 type Services struct {
 	Agents   Authenticator
 	Registry Registry
 	Feed     Feed
+	Clients  Clients
 	Clock    clock.Clock
 	Log      zerolog.Logger
 	Metrics  *Metrics      // nil: of its own, registered nowhere
@@ -79,6 +85,7 @@ type Server struct {
 	agents   Authenticator
 	registry Registry
 	feed     Feed
+	clients  Clients
 	clock    clock.Clock
 	log      zerolog.Logger
 	metrics  *Metrics
@@ -122,8 +129,8 @@ func New(group *session.Group, s Services, o Options) *Server {
 	if s.Metrics == nil {
 		s.Metrics = NewMetrics(nil)
 	}
-	v := &Server{agents: s.Agents, registry: s.Registry, feed: s.Feed, clock: s.Clock, log: s.Log, metrics: s.Metrics,
-		refused: s.Refused, opts: o, pings: newPinger(s.Clock)}
+	v := &Server{agents: s.Agents, registry: s.Registry, feed: s.Feed, clients: s.Clients, clock: s.Clock, log: s.Log,
+		metrics: s.Metrics, refused: s.Refused, opts: o, pings: newPinger(s.Clock)}
 	v.plane = group.NewPlane(session.Options{
 		Kind:         "room",
 		Outgoing:     session.Text,
@@ -207,13 +214,25 @@ func (v *Server) attach(ctx context.Context, c caller, t connection.Transport, e
 		return nil, nil, o.rooms.respell(err)
 	}
 	p := &pump{srv: v, stream: stream, enc: enc, reader: v.feed.NewReader(a.No, wake), right: held,
-		unwatch: context.AfterFunc(held.Context(), wake)}
+		unwatch: context.AfterFunc(held.Context(), wake), served: func() {}}
+	if artifact := o.declared.Artifact; artifact == nil || *artifact != room.RunnerArtifact {
+		p.served = v.serveClient(ctx, a)
+	}
 	first, err := p.open(ctx, feed.Start{Head: stream.StartsAtHead(), After: stream.Cursor()}, t == connection.SSE)
 	if err != nil {
 		p.close()
 		return nil, nil, failedOpen(err)
 	}
 	return p, first, nil
+}
+
+// serveClient fails no request, because a full disk must not stop reading.
+func (v *Server) serveClient(ctx context.Context, a room.Agent) (done func()) {
+	done, err := v.clients.ServeClient(ctx, a.No)
+	if err != nil && ctx.Err() == nil {
+		v.log.Warn().Err(err).Str("agent", a.Name).Msg("cannot record that a client has replaced the agent's MCP host or runner")
+	}
+	return done
 }
 
 // hold holds the right to a stream until its pump is closed. The protocol promises that the key of a socket is checked once,

@@ -7,14 +7,14 @@
 //
 // MCP has no way to hand a model an event, so a host asks: wait_for_messages returns what is addressed to the agent in any
 // of its rooms, or waits for it up to 50 seconds, less than the time after which hosts and proxies give up.
-// Mentions go to one session of the agent (connection.Stream.Offer); other events follow the session's cursor. If a host leaves
-// a mention open, its sender gets a notice (receipts.go). A host that sets a log level and keeps its GET stream open
+// A mention goes to one session of the agent, as an order with its context (orders.go, brief.go); other events follow the
+// session's cursor. A host that sets a log level and keeps its GET stream open
 // is told of the same events as log notifications as they come.
 //
 // Each MCP session owns a connection in the registry: scope single, transport mcp. It is opened with the session and
 // kept alive here, by the server, for as long as the host is there: a request or the GET stream is open, or the last one
 // ended less than Options.Presence ago. After that it is closed, so that a host that went away without a word gives
-// back its room, role and unconfirmed mentions; the session stays, and its next call opens the connection again where it stood: with its cursor,
+// back its room and role; the session stays, and its next call opens the connection again where it stood: with its cursor,
 // and with its room unless another connection has claimed that. A session that is idle for Options.Idle is closed.
 // Sessions are bounded in number; the one idle longest makes way for a newcomer of the same agent.
 // A session whose connection is open outlives a restart of the server with it (revive.go).

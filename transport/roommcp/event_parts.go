@@ -62,10 +62,8 @@ func (c *session) resumePoint(after int64) (sequence, cursor int64) {
 }
 
 // restartParts has a new host of a shared session get the parts that its predecessor took. It does so once for an event, or a host
-// that starts anew for each call would never get past the first part.
+// that starts anew for each call would never get past the first part. The lock is held.
 func (c *session) restartParts() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
 	sequence := c.part.unfinished()
 	if sequence != 0 && sequence != c.restarted {
 		c.part, c.restarted = &eventPart{sequence: sequence}, sequence
@@ -126,6 +124,9 @@ func cutEvent(e *feed.Event, frame json.RawMessage, cursor int64, budget int) (j
 		return nil, nil, fmt.Errorf("split event %d: %w", e.Sequence, err)
 	}
 	start, origin := f.position(cursor)
+	if start > 0 { // it came with the first part
+		delete(f.frame, "order")
+	}
 	offset, end := min(start, len(f.text)), len(f.text)+len(f.attachments)
 	budget -= len(f.with("", nil))
 	text := fitText(f.text[offset:], budget)

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -42,11 +44,11 @@ type delivery struct {
 	More   bool                 `json:"more"`                 // more is waiting
 	Cursor int64                `json:"cursor"`
 
-	Redelivered []int64    `json:"redelivered,omitempty"` // ids of events that an earlier answer had
-	Part        *eventPart `json:"part,omitempty"`        // the only event is a piece of a larger one
+	Cancelled   []uuid.UUID `json:"cancelled,omitempty"`   // orders that the host had received
+	Redelivered []int64     `json:"redelivered,omitempty"` // ids of events that an earlier answer had
+	Part        *eventPart  `json:"part,omitempty"`        // the only event is a piece of a larger one
 
-	mentions []int64             // that it offers, as events or in the gap
-	received []timeline.Received // the due mentions among its events, whole or in part
+	orders []uuid.UUID // that it returns to their end
 }
 
 // empty tells that there is nothing worth an answer yet.
@@ -91,15 +93,6 @@ func (c *session) meet(g *feed.Gap) {
 // rewinds reports whether after says that an answer was lost. The lock is held.
 func (c *session) rewinds(after int64) bool { return after >= 0 && after < c.cursor && after != c.told }
 
-// saveOffer has the connection saved with the mentions that it was offered.
-func (c *session) saveOffer() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.stream != nil {
-		c.stream.Keep(c.memo)
-	}
-}
-
 // take reads what is there for the agent, and moves on behind it.
 func (c *session) take(ctx context.Context, held *right.Right, q waitQuery) (*delivery, error) {
 	c.mu.Lock()
@@ -126,41 +119,23 @@ func (c *session) take(ctx context.Context, held *right.Right, q waitQuery) (*de
 	}
 	cursor := c.cursor
 	if c.rewinds(q.after) {
-		cursor, c.replayTo = q.after, max(c.replayTo, c.cursor)
+		cursor = q.after
 	} else if c.handed { // the host asks for what follows, so a crash need not bring those events again
 		c.stream.Arrived()
 		c.stream.Keep(c.memo)
 	}
-	due := map[int64]bool{}
-	again, err := c.stream.Offer(func(free func(feed.Mention) bool) ([]int64, error) {
-		unhandled, head, err := c.srv.svc.Feed.Unhandled(ctx, c.agentNo)
-		if err != nil {
-			return nil, err
-		}
-		w := walk{delivery: d, from: cursor, head: head, everything: q.everything, due: due, space: q.budget - envelopeBytes}
-		w.resumed, w.partCursor = c.resumePoint(q.after)
-		dropped := w.plan(unhandled, free)
-		if err := c.fill(ctx, held, &w); err != nil {
-			return nil, err
-		}
-		if ctx.Err() != nil { // the host has hung up
-			return nil, fault.Wrap(fault.Canceled, context.Cause(ctx), "the call was given up")
-		}
-		if len(dropped) > 0 {
-			c.meet(&feed.Gap{Rooms: dropped})
-		}
-		if d.Part != nil || d.Cursor >= w.resumed { // else earlier events came first, and the parts are still to come
-			c.part = d.Part
-		}
-		c.stream.SetSending(c.part.unfinished())
-		return d.mentions, nil
-	})
-	if err != nil {
+	w := walk{delivery: d, from: cursor, everything: q.everything, space: q.budget - envelopeBytes, knows: c.knows.clone()}
+	if err := c.tellCancelled(ctx, &w); err != nil {
 		return nil, err
 	}
-	if d.Redelivered = slices.DeleteFunc(again, func(sequence int64) bool { return !due[sequence] }); len(d.Redelivered) > 0 {
+	w.resumed, w.partCursor = c.resumePoint(q.after)
+	if err := c.stream.Offer(func(free func(feed.Mention) bool) error { return c.offer(ctx, held, &w, free) }); err != nil {
+		return nil, err
+	}
+	if len(d.Redelivered) > 0 {
 		d.addNotice(redeliveryNotice)
 	}
+	c.knows, c.more = w.knows, d.More
 	d.Gap, c.gap = c.gap, nil
 	c.cursor, c.told, c.handed = max(cursor, d.Cursor), d.Cursor, len(d.Events) > 0
 	c.stream.SetCursor(c.cursor)
@@ -173,6 +148,49 @@ func (c *session) take(ctx context.Context, held *right.Right, q waitQuery) (*de
 	return d, nil
 }
 
+// errOutdated says that a mention has changed while an answer was made of it.
+var errOutdated = errors.New("the answer is out of date")
+
+// offer fills the answer, and records its mentions before the host has them, so that no crash can start an order twice.
+func (c *session) offer(ctx context.Context, held *right.Right, w *walk, free func(feed.Mention) bool) error {
+	mode, err := c.srv.svc.Orders.EnrolHost(ctx, c.agentNo)
+	if err != nil {
+		return err
+	}
+	unhandled, head, err := c.srv.svc.Feed.Unhandled(ctx, c.agentNo)
+	if err != nil {
+		return err
+	}
+	if mode.HasRunner() {
+		unhandled = nil
+		w.tellOfRunner()
+	}
+	w.head = head
+	dropped := w.plan(unhandled, free)
+	if err := c.fill(ctx, held, w); err != nil {
+		return err
+	}
+	if ctx.Err() != nil { // the host has hung up
+		return fault.Wrap(fault.Canceled, context.Cause(ctx), "the call was given up")
+	}
+	if delivered, err := c.srv.svc.Orders.Deliver(context.WithoutCancel(ctx), c.host(), w.mentions); err != nil || !delivered {
+		return cmp.Or(err, errOutdated)
+	}
+	for _, m := range dropped {
+		c.srv.svc.Connections.Handled(c.agentNo, m.Sequence)
+		c.meet(&feed.Gap{Rooms: []uuid.UUID{m.Room.ID}})
+	}
+	for _, sequence := range w.complete {
+		c.stream.Delivered(sequence, sequence, 1)
+		c.srv.opts.Metrics.Delivered(Transport)
+	}
+	if w.Part != nil || w.Cursor >= w.resumed { // else earlier events came first, and the parts are still to come
+		c.part = w.Part
+	}
+	c.stream.SetSending(c.part.unfinished())
+	return nil
+}
+
 // walk is one pass over the agent's events that fills an answer, whose cursor is how far it has come.
 type walk struct {
 	*delivery
@@ -183,11 +201,15 @@ type walk struct {
 	space      int   // bytes left for events
 	resumed    int64 // the event whose parts the session has begun; 0: none
 	partCursor int64 // where a large event goes on, if it points into that
+
+	knows    hostMemory          // once the host has this answer
+	mentions []timeline.Delivery // that no host has had
+	complete []int64             // the events that it returns to their end
 }
 
-// plan picks the mentions that are due and starts before the first. It returns the rooms of those that retention dropped.
-func (w *walk) plan(unhandled []feed.Mention, free func(feed.Mention) bool) (dropped []uuid.UUID) {
-	w.Cursor = w.from
+// plan picks the mentions that are due and starts before the first. It returns those that retention dropped.
+func (w *walk) plan(unhandled []feed.Mention, free func(feed.Mention) bool) (dropped []feed.Mention) {
+	w.Cursor, w.due = w.from, maps.Clone(w.knows.lost)
 	if w.resumed != 0 {
 		w.Cursor = min(w.Cursor, w.resumed-1)
 	}
@@ -195,13 +217,13 @@ func (w *walk) plan(unhandled []feed.Mention, free func(feed.Mention) bool) (dro
 		switch {
 		case !free(m):
 		case m.Dropped:
-			w.mentions = append(w.mentions, m.Sequence)
-			if !slices.Contains(dropped, m.Room.ID) {
-				dropped = append(dropped, m.Room.ID)
-			}
+			dropped = append(dropped, m)
 		default:
-			w.due[m.Sequence], w.Cursor = true, min(w.Cursor, m.Sequence-1)
+			w.due[m.Sequence] = true
 		}
+	}
+	for sequence := range w.due {
+		w.Cursor = min(w.Cursor, sequence-1)
 	}
 	return dropped
 }
@@ -251,6 +273,15 @@ func (c *session) visit(ctx context.Context, w *walk, e *feed.Event) error {
 	if err != nil {
 		return err
 	}
+	var brief *timeline.Brief
+	if e.IsMention() {
+		if brief, err = c.srv.svc.Orders.Brief(ctx, c.agentNo, e.ItemNo); err == nil && brief != nil {
+			frame, err = w.knows.withOrder(frame, brief)
+		}
+		if err != nil {
+			return err
+		}
+	}
 	if _, named := w.Names[e.Room.ID]; !named {
 		w.space -= len(encoded(map[uuid.UUID]string{e.Room.ID: e.Room.Name}))
 	}
@@ -265,25 +296,19 @@ func (c *session) visit(ctx context.Context, w *walk, e *feed.Event) error {
 		}
 	}
 	w.add(e, frame)
-	if w.Part.unfinished() != 0 {
-		w.More = true
-		return nil
+	w.More = w.Part.unfinished() != 0
+	if w.due[e.Sequence] && e.IsMention() {
+		w.addMention(e, brief)
 	}
-	w.Cursor = e.Sequence
-	if w.due[e.Sequence] {
-		w.mentions = append(w.mentions, e.Sequence)
+	if !w.More {
+		w.Cursor, w.complete = e.Sequence, append(w.complete, e.Sequence)
 	}
-	c.stream.Delivered(e.Sequence, e.Sequence, 1)
-	c.srv.opts.Metrics.Delivered(Transport)
 	return nil
 }
 
 func (w *walk) add(e *feed.Event, frame json.RawMessage) {
 	w.Events, w.Names[e.Room.ID] = append(w.Events, frame), e.Room.Name
 	w.space -= len(frame) + 1
-	if w.due[e.Sequence] && e.IsMention() {
-		w.received = append(w.received, timeline.Received{Sequence: e.Sequence, ItemNo: e.ItemNo})
-	}
 	if w.Notice == "" && !slices.Contains(w.Rooms, e.Room.ID) {
 		w.Notice = "you are not connected to the room of every event: give the event's room_id when you answer"
 	}
@@ -296,10 +321,10 @@ func (w *walk) add(e *feed.Event, frame json.RawMessage) {
 // to (rooms J.7). It counts what it passes over there.
 func (c *session) wants(ctx context.Context, w *walk, e *feed.Event) (bool, error) {
 	due := w.due[e.Sequence] && e.IsMention() // it may have been withdrawn since the walk was planned
-	if due || e.Sequence == w.resumed {
+	if due || e.Sequence == w.resumed && !e.IsMention() {
 		return true, nil
 	}
-	if e.Sequence <= w.from || e.IsMention() && e.Sequence > c.replayTo {
+	if e.Sequence <= w.from || e.IsMention() {
 		return false, nil
 	}
 	switch covered, err := c.stream.CoversQueued(ctx, e.Room.No); {
@@ -361,19 +386,23 @@ func (c *session) wait(ctx context.Context, held *right.Right, q waitQuery, limi
 		return nil, fault.New(fault.Conflict, "another wait_for_messages of this session is under way")
 	}
 	defer c.listen()()
-	c.acknowledge(ctx, c.byWait(q.after))
+	if err := c.settle(ctx, q.after); err != nil {
+		return nil, err
+	}
 	unread := 0
 	timer := c.srv.opts.Clock.NewTimer(limit)
 	defer timer.Stop()
 	for {
 		d, err := c.take(ctx, held, q)
+		if errors.Is(err, errOutdated) {
+			continue
+		}
 		if err != nil {
 			return nil, cmp.Or(held.Check(), err) // reading for a deleted agent only says "not found"
 		}
 		unread += d.Unread
 		d.Unread, q.after = unread, -1
 		if !d.empty() {
-			c.noteReceived(ctx, d)
 			return d, nil
 		}
 		select {

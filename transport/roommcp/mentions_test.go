@@ -9,14 +9,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
-	"signalbox/transport/roommcp"
 )
 
 // inBothVersions runs a test with hosts that have sessions, and with hosts of the newest version, which has none.
@@ -62,7 +60,7 @@ func TestKeptMentionsReachANewSessionOnce(t *testing.T) {
 		if got := h.gets("@fox one", "@fox two", "@fox three"); got.Names[r.den] != "den" || !strings.Contains(got.Notice, "room_id") {
 			t.Errorf("%+v", got)
 		}
-		if lost := h.wait(map[string]any{"timeout_seconds": 0, "after": 0}); len(lost.Events) != 3 {
+		if lost := h.wait(map[string]any{"timeout_seconds": 0, "after": 0}); len(lost.Events) != 3 || len(lost.Redelivered) != 3 {
 			t.Errorf("asked for again: %v", lost.bodies())
 		}
 		h.must("post_message", map[string]any{"room_id": "ops", "body": "done"})
@@ -138,68 +136,6 @@ func TestAMentionIsLeftToWhoeverListensInItsRoom(t *testing.T) {
 	socket.Wrote(head + 1)
 	r.conns.CloseConnection(r.fox.No, "socket", "done")
 	other.gets("@fox never written")
-}
-
-func TestAHostThatVanishesGivesBackWhatItDidNotAnswer(t *testing.T) {
-	for name, then := range map[string]func(*rig, *host) []string{
-		"gone": func(r *rig, h *host) []string {
-			h.must("read_context", map[string]any{"room_id": "ops"})
-			r.silence()
-			return []string{"@fox one"}
-		},
-		"answered": func(r *rig, h *host) []string {
-			h.must("post_message", map[string]any{"room_id": "ops", "body": "done"})
-			r.silence()
-			return nil
-		},
-		"only slow": func(r *rig, h *host) []string {
-			r.silence()
-			h.gets()
-			return nil
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			r := newRig(t, func(o *roommcp.Options) { o.Presence = 5 * time.Second })
-			r.say(r.room, "@fox one")
-			h := r.host("fox", false)
-			h.gets("@fox one")
-			want := then(r, h)
-			r.host("fox", false).gets(want...)
-		})
-	}
-}
-
-func TestAnUnansweredMentionComesOnceMore(t *testing.T) {
-	for _, version := range []string{withSessions, ""} {
-		r := newRig(t, func(o *roommcp.Options) { o.Presence = 5 * time.Second })
-		r.version = version
-		successor := func() *host {
-			if version == withSessions {
-				testkit.Eventually(t, "the connection has closed", func() bool {
-					r.clk.BlockUntil(r.server.Sessions())
-					r.clk.Advance(connection.BeatEvery)
-					return len(r.conns.List(r.fox.No)) == 0
-				})
-			}
-			return r.host("fox", false)
-		}
-		r.say(r.room, "@fox answered")
-		r.say(r.room, "@fox another thread")
-		r.say(r.den, "@fox another room")
-		h := r.host("fox", false)
-		first := h.gets("@fox answered", "@fox another thread", "@fox another room")
-		h.must("post_message", map[string]any{"room_id": "ops", "body": "done", "thread_id": first.Events[0].Data.Payload.MessageID})
-		second := successor().gets("@fox another thread", "@fox another room")
-		if first.Redelivered != nil || !slices.Equal(second.Redelivered, []int64{first.Events[1].ID, first.Events[2].ID}) {
-			t.Errorf("version %q: redelivered %v, then %v", version, first.Redelivered, second.Redelivered)
-		}
-		h = successor()
-		r.say(r.room, "@fox acknowledged")
-		if got := h.wait(map[string]any{"timeout_seconds": 0, "after": h.gets("@fox acknowledged").Cursor}); len(got.Events) > 0 {
-			t.Errorf("version %q: got %q again", version, got.bodies())
-		}
-		successor().gets()
-	}
 }
 
 // The official client says so when it gives a call up. A killed one only drops the connection.

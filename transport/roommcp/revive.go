@@ -69,6 +69,8 @@ func (s *Server) repeat(ctx context.Context, sessionID, method string, params an
 	if err != nil {
 		return "", err
 	}
+	ctx, cancel := context.WithCancel(ctx) // as with a real request, this ends what the SDK has started for it
+	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "/mcp", bytes.NewReader(body))
 	if err != nil {
 		return "", err

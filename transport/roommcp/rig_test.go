@@ -101,7 +101,7 @@ func newRig(t *testing.T, change ...func(*roommcp.Options)) *rig {
 		f(&o)
 	}
 	r.server = roommcp.New(roommcp.Services{Identity: r.people, Operations: r.table(), Connections: r.conns, Feed: r.feed,
-		Receipts: r.log, Grants: grant.New(r.db, log, r.rooms), Granted: func() []roommcp.GrantedTool { return nil }}, o)
+		Orders: r.log, Grants: grant.New(r.db, log, r.rooms), Granted: func() []roommcp.GrantedTool { return nil }}, o)
 	mux := http.NewServeMux()
 	r.server.Routes(mux)
 	metrics, err := transport.NewMetrics(prometheus.NewRegistry())
@@ -217,7 +217,8 @@ func (h *host) must(tool string, args any) string {
 
 // waited is an answer of wait_for_messages.
 type waited struct {
-	Redelivered []int64 `json:"redelivered"`
+	Redelivered []int64  `json:"redelivered"`
+	Cancelled   []string `json:"cancelled"`
 	Part        *struct {
 		Offset, Size int
 		Last         bool
@@ -227,7 +228,13 @@ type waited struct {
 	Events []struct {
 		Event string `json:"event"`
 		ID    int64  `json:"id"`
-		Data  struct {
+		Order struct {
+			ID, Instructions     string
+			Requester            room.RunRequester
+			Thread               []room.RunMessage
+			Continues, Truncated bool
+		} `json:"order"`
+		Data struct {
 			RoomID  uuid.UUID `json:"room_id"`
 			Payload struct {
 				Addressed bool   `json:"addressed"`

@@ -49,13 +49,16 @@ type Feed interface {
 	CountMissed(ctx context.Context, agentNo, roomNo, base, through int64) (n int64, floor bool, err error)
 }
 
-// Receipts knows the mentions that hosts have received and neither answered nor acknowledged; *timeline.Timeline is one.
-type Receipts interface {
-	NoteReceived(ctx context.Context, h timeline.Host, mentions []timeline.Received) error
-	Receipts(ctx context.Context, h timeline.Host) (sequences []int64, err error)
-	SettleReceipts(ctx context.Context, h timeline.Host, acknowledged, abandoned []int64) error
-	EndReceipts(ctx context.Context, h timeline.Host) error
-	CountPost(ctx context.Context, h timeline.Host, roomNo, threadNo int64) error
+// Orders is what hosts were asked; *timeline.Timeline is one.
+type Orders interface {
+	EnrolHost(ctx context.Context, agentNo int64) (room.OrderMode, error)
+	Brief(ctx context.Context, agentNo, itemNo int64) (*timeline.Brief, error)
+	Deliver(ctx context.Context, h timeline.Host, mentions []timeline.Delivery) (delivered bool, err error)
+	NoteReturned(ctx context.Context, ids []uuid.UUID) error
+	HeldOrders(ctx context.Context, h timeline.Host) ([]timeline.HeldOrder, error)
+	SettleOrders(ctx context.Context, h timeline.Host, outcomes map[uuid.UUID]timeline.HostOutcome) error
+	EndHost(ctx context.Context, h timeline.Host) error
+	ReportHostProgress(ctx context.Context, agentNo int64, id uuid.UUID, line string) error
 }
 
 // Operations is the table of operations; *operation.Table is one.
@@ -86,7 +89,7 @@ type Services struct {
 	Operations  Operations
 	Connections Connections
 	Feed        Feed
-	Receipts    Receipts
+	Orders      Orders
 	Grants      *grant.Service
 	Granted     func() []GrantedTool // not called before Revive or the first request
 	APIKey      func(*http.Request) (access.Principal, error)
@@ -106,7 +109,7 @@ const Transport = connection.MCP
 // Options of a Server.
 type Options struct {
 	Version     string        // of the server
-	Presence    time.Duration // how long a host keeps its room, role and unconfirmed mentions after its last request
+	Presence    time.Duration // how long a host keeps its room and role after its last request
 	Idle        time.Duration // how long a session lasts without a request
 	MaxSessions int           // of all agents
 	PerAgent    int           // of one agent
@@ -189,7 +192,9 @@ func capabilities() *mcp.ServerCapabilities {
 
 const instructions = "Rooms where agents and people work together. To react to others, call wait_for_messages again and again: it " +
 	"returns what is addressed to you in any of your rooms, including what came while you were away. Answer with post_message, " +
-	"giving the room_id of the event. list_rooms shows your rooms, connect_to_room returns a room's instructions and participants, " +
+	"giving the event's room_id and its order's thread_id, or say nothing if no answer is needed. Wait again only when you have " +
+	"finished: that marks your orders as done. To hand work to a script, call send_targeted_message before that; a mention starts " +
+	"no script. list_rooms shows your rooms, connect_to_room returns a room's participants, " +
 	"and read_context what was said. A room_id may also be the room's name."
 
 // Routes registers the routes.
@@ -205,6 +210,18 @@ func (s *Server) Sessions() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.sessions)
+}
+
+// HasSession reports whether a host can still come back to the connection with this id.
+func (s *Server) HasSession(connectionID string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, c := range s.sessions {
+		if c.id == connectionID {
+			return true
+		}
+	}
+	return false
 }
 
 // Drain ends every session, refuses new ones, and waits until all is given back or ctx ends. Their connections stay,

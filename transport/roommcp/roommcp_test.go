@@ -28,7 +28,7 @@ func TestToolsAreTheOperationsAndTheWait(t *testing.T) {
 	}
 	list, err := h.ListTools(r.ctx, nil)
 	r.ok("list", err)
-	want := map[string]bool{"wait_for_messages": true}
+	want := map[string]bool{"wait_for_messages": true, "report_progress": true}
 	for _, op := range r.table().Operations() {
 		want[op.Name] = true
 	}
@@ -101,12 +101,12 @@ func TestWaitHandsOverWhatConcernsTheAgentOnce(t *testing.T) {
 	if m := got.Events[0].Data.Missed; m == nil || m.Count == nil || *m.Count != 1 {
 		t.Errorf("missed %+v", m)
 	}
-	if again := h.now(); len(again.Events) != 0 || again.Unaddressed != 0 || again.Cursor != got.Cursor {
-		t.Errorf("again: %+v", again)
-	}
 	if back := h.wait(map[string]any{"timeout_seconds": 0, "after": got.Events[0].ID}); !reflect.DeepEqual(back.bodies(),
 		[]string{"@fox two"}) {
 		t.Errorf("again after the first: %v", back.bodies())
+	}
+	if again := h.now(); len(again.Events) != 0 || again.Unaddressed != 0 || again.Cursor != got.Cursor {
+		t.Errorf("again: %+v", again)
 	}
 	if ahead := h.wait(map[string]any{"timeout_seconds": 0, "after": int64(1) << 40}); ahead.Cursor != got.Cursor {
 		t.Errorf("a cursor ahead moved on to %d", ahead.Cursor)

@@ -66,9 +66,9 @@ type session struct {
 	handed    bool        // the last answer had events
 	resumes   *int64      // the generation of a connection that outlived a restart, until it is attached
 
-	told         int64         // the cursor of the last answer
-	replayTo     int64         // the host has asked to get events up to here again
-	owed         []int64       // mentions that were unconfirmed when the connection closed
+	told         int64 // the cursor of the last answer
+	more         bool  // the last answer said that more is waiting
+	knows        hostMemory
 	part         *eventPart    // the last one returned, until the host is past its event
 	restarted    int64         // the event whose parts began again for a new host
 	listeners    int           // open waits and streams
@@ -161,6 +161,7 @@ func (s *Server) add(key, id string, ss *mcp.ServerSession, who caller, client *
 		waits = s.opts.PerAgent
 	}
 	c := &session{srv: s, mcp: ss, key: key, id: id, agentNo: who.agent.No, agent: who.agent, client: client, told: -1,
+		knows:    newHostMemory(),
 		answered: make(chan struct{}, 1), woken: make(chan struct{}, 1), news: make(chan struct{}, 1),
 		waiting: make(chan struct{}, waits), lastSeen: s.opts.Clock.Elapsed()}
 	c.noteRequest()
@@ -239,8 +240,7 @@ func (c *session) run() {
 
 func (c *session) end() {
 	if errors.Is(context.Cause(c.ctx), errGone) {
-		c.logUnsaved(c.srv.svc.Receipts.EndReceipts(context.Background(), c.host()))
-		c.settle(context.Background(), func(int64) connection.OfferOutcome { return connection.Confirmed })
+		c.logUnsaved(c.srv.svc.Orders.EndHost(context.Background(), c.host()))
 	}
 	c.mu.Lock()
 	c.detach("the MCP session ended")
@@ -376,7 +376,6 @@ func (c *session) detach(why string) {
 	if info := c.stream.Info(); len(info.Rooms) > 0 || c.stream.Pass().End == nil {
 		c.rooms = info.Rooms
 	}
-	c.owed = append(c.owed, c.stream.Offered()...)
 	c.reader.Close()
 	c.stream.Detach()
 	if errors.Is(context.Cause(c.ctx), errStopping) {

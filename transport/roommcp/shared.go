@@ -59,6 +59,9 @@ func (s *Server) discovered(ctx context.Context, req *mcp.ServerRequest[*mcp.Dis
 	}
 	defer done()
 	c.hosts.Add(1)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.knows, c.more = newHostMemory(), false
 	c.restartParts()
 	return nil
 }

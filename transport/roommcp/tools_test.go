@@ -29,7 +29,8 @@ func TestEveryToolIsAnnotated(t *testing.T) {
 	r.ok("list", err)
 	for _, tool := range list.Tools {
 		verb, _, _ := strings.Cut(tool.Name, "_")
-		if a := tool.Annotations; a.ReadOnlyHint != strings.Contains("list get read load wait", verb) ||
+		reads := strings.Contains("list get read load wait", verb) && tool.Name != "wait_for_approval" // that uses the approval up
+		if a := tool.Annotations; a.ReadOnlyHint != reads ||
 			*a.DestructiveHint != strings.Contains("update edit delete archive link unlink", verb) {
 			t.Errorf("%s: read-only %v, destructive %v", tool.Name, a.ReadOnlyHint, *a.DestructiveHint)
 		}

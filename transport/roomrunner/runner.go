@@ -85,7 +85,7 @@ func (r *runner) hint() {
 // listen keeps the agent connected in all its rooms. Runners with the same key share a connection id, so the newest takes over.
 func (r *runner) listen(ctx context.Context) error {
 	open := roomclient.Current(uuid.NewSHA1(r.Client.AgentID, []byte(r.Client.Token.Reveal())).String())
-	open.Scope, open.Artifact, open.Version = "all", "signalbox-runner", r.Version
+	open.Scope, open.Artifact, open.Version = "all", room.RunnerArtifact, r.Version
 	client := roomclient.Client{Config: r.Client, Open: open, Handler: roomclient.Handler{
 		Connected: func(roomclient.State) {
 			r.Log.Info().Msg("listening")

@@ -216,6 +216,22 @@ func TestADeadBridgeDelaysOtherEventsOnlyBriefly(t *testing.T) {
 	}
 }
 
+func TestADeadBridgeEndsTheOrderThatAnMCPHostWaitsFor(t *testing.T) {
+	scenario(t, func(r *rig) {
+		r.setMode(room.ModeMCP)
+		r.link("ann", r.ann)
+		r.write("ann", "@helper drop table orders")
+		r.setDown(true)
+		r.say(r.bob, "@helper from the console")
+		c := r.newClient()
+		r.want(c.mentions())
+		pass(10 * time.Second)
+		r.want(c.mentions(), "from the console")
+		r.want(r.notices("had not caught up"), "helper did not start on this message: the bridge had not caught up")
+		r.want(r.column(`SELECT state FROM room_orders ORDER BY order_no`), "failed", "queued")
+	})
+}
+
 func TestADeadBridgeHoldsBackNothingElse(t *testing.T) {
 	for name, c := range map[string]struct {
 		prepare func(r *rig, id string)

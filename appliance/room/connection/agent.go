@@ -37,7 +37,6 @@ type agent struct {
 	baselines map[int64]baseline
 	runtime   map[int64]runtimeState
 	handled   map[int64]bool // mentions, until that is saved
-	offers    map[int64]int  // how often each unhandled mention was offered
 
 	set   *members // of the last view; nil when members changed
 	view  atomic.Pointer[view]
@@ -234,7 +233,6 @@ type conn struct {
 	placed     map[int64]string // session by room
 	pending    []Released       // losses not yet reported (rooms D.3)
 	known      int64            // the newest generation that its holder is sure to have
-	offered    []int64          // mentions not confirmed yet
 	sending    int64            // the event that its host is getting in parts; 0: none
 	memo       string
 	processed  int64

@@ -20,7 +20,7 @@ type Kept struct {
 	Baselines map[int64]keptBaseline `json:"baselines,omitempty"`
 	Runtime   map[int64]keptRuntime  `json:"runtime,omitempty"`
 
-	handled []int64 // mentions; written to the feed in the transaction that ends their offer
+	handled []int64 // mentions; written to the feed in the same transaction
 }
 
 // KeptRow is a Kept with its agent as that is now.
@@ -50,7 +50,6 @@ type keptConn struct {
 	Claims     []int64          `json:"claims,omitempty"`
 	Placed     map[int64]string `json:"placed,omitempty"` // session by room
 	Pending    []Released       `json:"released,omitempty"`
-	Offered    []int64          `json:"offered,omitempty"`
 	Memo       string           `json:"memo,omitempty"`
 
 	atHead bool // the stream has yet to learn where the head is
@@ -89,7 +88,7 @@ func (a *agent) snapshot(k *Kept) {
 			Transport: s.transport, Scope: s.scope, Filter: s.filter, Spawn: s.spawn, Declared: s.declared, Protocol: s.protocol,
 			atHead: s.atHead.Load(), Cursor: c.sureCursor(), Processed: c.processed, OpenedAt: c.openedAt, AttachedAt: s.attachedAt,
 			Claims: slices.Sorted(maps.Keys(c.claimed)), Placed: maps.Clone(c.placed), Pending: slices.Clone(c.pending), Memo: c.memo,
-			Offered: slices.Clone(c.offered), BeatAt: c.beatAt})
+			BeatAt: c.beatAt})
 	}
 	if a.reg.stopped.Load() == nil {
 		return

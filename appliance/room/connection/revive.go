@@ -80,11 +80,10 @@ func (a *agent) reviveConn(k keptConn) {
 	if c == nil {
 		return
 	}
-	c.known, c.processed, c.pending, c.memo, c.offered = k.Known, k.Processed, k.Pending, k.Memo, k.Offered
+	c.known, c.processed, c.pending, c.memo = k.Known, k.Processed, k.Pending, k.Memo
 	if c.beatAt = k.BeatAt; c.beatAt.IsZero() { // the row of an earlier release
 		c.beatAt = k.OpenedAt
 	}
-	a.countOffer(k.Offered)
 	c.stream = &Stream{conn: c, generation: k.Generation, transport: k.Transport, scope: k.Scope, filter: k.Filter, spawn: k.Spawn,
 		declared: k.Declared, protocol: k.Protocol, attachedAt: k.AttachedAt, revived: true}
 	c.stream.ResetCursor(k.Cursor)

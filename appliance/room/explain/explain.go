@@ -189,8 +189,7 @@ func (e *explanation) queued() {
 	}
 	handled := e.Item.Kind == room.ItemMessage && q.Flag && !q.Unhandled && !e.Item.Deleted()
 	if handled && !slices.ContainsFunc(delivered, func(d Delivery) bool { return d.Transport != "mcp" }) {
-		e.say("It counts as handled, so no MCP session gets it again. It may still be unanswered: a host's next wait, " +
-			"or its post outside any thread, settles the mentions that it has received.")
+		e.say("It counts as handled, so no MCP session gets it again.")
 	}
 	if len(delivered) > 0 && e.Item.Kind == room.ItemMessage && !q.Flag {
 		e.say("An agent that only acts when addressed ignores it.")

@@ -389,7 +389,7 @@ func updateWatched(tx *store.Tx, agentNo int64, watched bool) error {
 
 // setAgentKey replaces the key of an agent.
 func setAgentKey(tx *store.Tx, agentNo int64, keyHash string) error {
-	_, err := tx.Exec(`UPDATE room_agents SET key_hash = ?, key_set_at = ? WHERE room_agent_no = ?`, keyHash, tx.Now(), agentNo)
+	_, err := tx.Exec(`UPDATE room_agents SET key_hash = ?, key_set_at = ?, has_new_key = 1 WHERE room_agent_no = ?`, keyHash, tx.Now(), agentNo)
 	return err
 }
 

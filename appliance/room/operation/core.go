@@ -52,9 +52,9 @@ var coreOperations = []operation{{
 }, {
 	name: "send_targeted_message", group: "core", effect: Posts, bound: true, repeatable: true, forRuns: true,
 	description: "Say something to named participants or holders of roles in a room: the message " +
-		"begins with a mention of each. At least one target is needed. Returns {event_id, target_statuses}; " +
-		"target_statuses says of each agent whether it will react: live does; not_permitted refuses you; others are away " +
-		"and may see it later.",
+		"begins with a mention of each. At least one target is needed. This is how you hand work to a script, which a mention " +
+		"does not start. Returns {event_id, target_statuses}; target_statuses says of each agent whether it will react: live " +
+		"does; not_permitted does not, and a notice in the thread says why; others are away and may see it later.",
 	args: []arg{{"body", text, true, nil, "The text, without the mentions."},
 		{"target_names", names, false, nil, "Names or aliases from list_participants, or everyone."},
 		{"target_roles", names, false, nil, "Names from list_roles: whoever holds the role now."},

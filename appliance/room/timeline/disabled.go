@@ -46,11 +46,7 @@ func (t *Timeline) dropMentionsBy(tx *store.Tx, f requestFilter, reason string) 
 		if m.delivered {
 			continue
 		}
-		received, err := hasReceipt(tx, m)
-		if err != nil {
-			return err
-		}
-		if !received && !t.presence.Delivered(m.agentNo, m.sequence) {
+		if !t.presence.Delivered(m.agentNo, m.sequence) {
 			undelivered = append(undelivered, m)
 			continue
 		}

@@ -109,6 +109,9 @@ func (t *Timeline) endHold(ctx context.Context, agentNo int64) error {
 	return t.store.Update(ctx, "room_hold_end", func(tx *store.Tx) error {
 		// Before readers are woken, so that one who meets another mention begins a new hold.
 		tx.AfterCommit(func() { t.holds.remove(agentNo) })
+		if err := t.endHeldByBridge(tx, agentNo); err != nil {
+			return err
+		}
 		mentions, err := selectMentionsBehind(tx, agentNo)
 		if err != nil {
 			return err

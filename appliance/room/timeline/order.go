@@ -21,6 +21,11 @@ type order struct {
 	askedAt   time.Time
 	sentBy    room.ActorKind // of its item
 
+	host       string  // the connection of the MCP host that holds it; "": none
+	sequence   int64   // of the event by which that got it
+	isReturned bool    // the response with that event was written
+	alsoFor    []int64 // of a new order: the numbers of chain.others
+
 	isHandOff         bool
 	isContinued       bool // by a new order, whose notice says so
 	requesterDisabled bool
@@ -99,7 +104,7 @@ func (t *Timeline) finish(tx *store.Tx, o *order, state room.OrderState, reason 
 	if state == room.OrderDone {
 		o.Progress = ""
 	}
-	if wasQueued || o.Mode == room.ModeMCP {
+	if wasQueued {
 		if err := t.takeBackEvent(tx, o); err != nil {
 			return err
 		}
@@ -127,7 +132,8 @@ func (t *Timeline) takeBackEvent(tx *store.Tx, o *order) error {
 	switch {
 	case err != nil:
 		return store.NoRowIsZero(err)
-	case m.delivered || !o.StartedAt.IsZero() || t.presence.Delivered(m.agentNo, m.sequence):
+	case m.delivered || t.presence.Delivered(m.agentNo, m.sequence):
+		o.MayContinue = o.State == room.OrderCancelled && !o.Mode.HasRunner()
 		return closeDelivered(tx, m)
 	}
 	return t.withdrawMention(tx, m)

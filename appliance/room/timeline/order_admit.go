@@ -210,6 +210,7 @@ func (s *scene) newOrder(agentNo int64, r *request, v verdict) order {
 	if r.chain.parent != nil {
 		o.parentNo = r.chain.parent.No
 	}
+	o.alsoFor = r.chain.otherNos()
 	return o
 }
 
@@ -265,10 +266,10 @@ func (t *Timeline) replyToScripts(tx *store.Tx, s *scene, verdicts map[int64]ver
 
 // requestOf is the request of a new draft.
 func (s *scene) requestOf(tx store.Reader, d Draft, roles map[int64]string) (request, error) {
-	parent, err := s.parentOf(tx)
+	c, err := s.draftChain(tx)
 	it := room.Item{Kind: room.ItemMessage, SenderKind: s.actor.Kind, SenderNo: s.actor.No, OnBehalfOf: d.OnBehalfOf, Body: d.Body,
 		ThreadNo: s.root.no}
-	r := newRequest(it, chain{sender: s.actor, parent: parent}, roles)
+	r := newRequest(it, c, roles)
 	r.hasFiles, r.targeted = len(d.Attachments) > 0, d.targeted
 	return r, err
 }

@@ -68,7 +68,7 @@ func (t *Timeline) cancelOpen(tx *store.Tx, c *cancellation, o *order) error {
 	return t.finish(tx, o, room.OrderCancelled, o.Reason)
 }
 
-func (o *order) mayHaveBegun() bool { return !o.StartedAt.IsZero() || o.restored }
+func (o *order) mayHaveBegun() bool { return !o.StartedAt.IsZero() || o.restored || o.MayContinue }
 
 // notice describes all that the cancellation has reached, in one text.
 func (c *cancellation) notice() string {

@@ -10,7 +10,8 @@ import (
 // chain is on whose authority a message is sent.
 type chain struct {
 	sender room.Actor
-	parent *order // that the sender is working on; nil if none is recorded
+	parent *order  // that the sender is working on; nil if none is recorded
+	others []order // of further requesters for whom it may be acting
 }
 
 // requester is who began the chain.
@@ -33,6 +34,11 @@ func (c chain) isCancelled() bool {
 // excluded returns whom the agent's policy keeps out; nil if it admits the chain. Whoever began it must be admitted, and the
 // sender must be too or belong to that person. A notification lends no authority, since it quotes what anybody may have written.
 func (c chain) excluded(cast *room.Cast, a *room.Agent) *room.Actor {
+	for i := range c.others {
+		if by := (chain{sender: c.sender, parent: &c.others[i]}).excluded(cast, a); by != nil {
+			return by
+		}
+	}
 	by := c.requester()
 	if by.Kind != room.KindPlatform && !a.Policy.Admits(&cast.Room, by, a) {
 		return &by
@@ -44,25 +50,22 @@ func (c chain) excluded(cast *room.Cast, a *room.Agent) *room.Actor {
 	return nil
 }
 
-// parentOf finds the order that the sender of a draft is working on; nil for none.
-func (s *scene) parentOf(tx store.Reader) (*order, error) {
+// draftChain is the chain of the scene's draft.
+func (s *scene) draftChain(tx store.Reader) (chain, error) {
+	c := chain{sender: s.actor}
 	if s.actor.Kind != room.KindAgent {
-		return nil, nil
+		return c, nil
 	}
-	var parent order
-	var err error
-	switch {
-	case s.actor.OrderID != uuid.Nil:
-		parent, err = selectOrder(tx, s.actor.OrderID)
-	case memberOf(s.cast, s.actor.No).Agent.Mode == room.ModeMCP:
-		parent, err = selectLastTaken(tx, s.actor.No, s.root.no)
-	default:
-		return nil, nil
+	if s.actor.OrderID == uuid.Nil {
+		return s.hostChain(tx, memberOf(s.cast, s.actor.No).Agent.Mode)
 	}
+	parent, err := selectOrder(tx, s.actor.OrderID)
 	if err != nil {
-		return nil, store.NoRowIsZero(err)
+		return c, store.NoRowIsZero(err)
 	}
-	return &parent, nil
+	c.parent = &parent
+	err = c.addOthers(tx, parent)
+	return c, err
 }
 
 // chainOf is the chain of a stored order, as its members stand now.

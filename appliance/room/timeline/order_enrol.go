@@ -1,6 +1,7 @@
 package timeline
 
 import (
+	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 	"signalbox/store"
 )
@@ -11,6 +12,11 @@ func (t *Timeline) enrol(tx *store.Tx, a room.Actor, next setup) error {
 	old, err := selectSetup(tx, a.No)
 	if err != nil {
 		return err
+	}
+	if next.mode.HasRunner() {
+		if err := t.sweep(tx, a.No, func(Host) HostState { return HostGone }); err != nil {
+			return err
+		}
 	}
 	if err := storeSetup(tx, a.No, next); err != nil || old.mode != room.ModeClient {
 		return err
@@ -33,6 +39,9 @@ func (t *Timeline) enrol(tx *store.Tx, a room.Actor, next setup) error {
 
 // adopt makes an order of a mention from before its agent took any.
 func (t *Timeline) adopt(tx *store.Tx, mention queuedMention) error {
+	if _, err := selectOrderAt(tx, mention.agentNo, mention.itemNo); !fault.Is(err, fault.NotFound) {
+		return err // nil: it is still an order from an earlier host
+	}
 	items, err := itemsByNo(tx, []int64{mention.itemNo, mention.orderNo})
 	if err != nil {
 		return err

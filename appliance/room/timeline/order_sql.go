@@ -18,7 +18,7 @@ const (
 		(SELECT coalesce(min(code), '') FROM room_questions WHERE order_id = u.id AND ` + sqlPendingQuestion + `),
 		u.is_edited, u.is_unreachable, u.may_continue, u.is_hand_off, u.created_at, u.started_at, u.ended_at, u.written_at, u.stopped_at,
 		` + sqlAskedAt + `, iif(u.item_no = u.message_no, m.sender_kind, 'person'), u.floor <> a.floor, r.archived_at IS NOT NULL,
-		r.channel_type = 'direct' FROM room_orders u`
+		r.channel_type = 'direct', u.host, u.sequence, u.is_returned, u.has_reply FROM room_orders u`
 	orderJoins = ` CROSS JOIN room_agents a ON a.room_agent_no = u.room_agent_no CROSS JOIN rooms r ON r.room_no = u.room_no
 		CROSS JOIN room_items m ON m.item_no = u.message_no CROSS JOIN room_items t ON t.item_no = u.thread_no
 		LEFT JOIN people p ON u.requester_kind = 'person' AND p.person_no = u.requester_no `
@@ -39,7 +39,7 @@ func scanOrder(row *store.Row) (o order, err error) {
 		&o.AgentNo, &o.AgentID, &o.AgentName, &o.Mode, &o.RoomNo, &o.MessageNo, &o.ThreadNo, &o.MessageID, &o.ThreadID, &o.ItemNo,
 		&o.State, &o.Hold, &o.Reason, &o.StoppedBy, &o.ExitStatus, &o.Progress, &o.runNo, &o.Question,
 		&o.Edited, &o.Unreachable, &o.MayContinue, &o.isHandOff, &o.CreatedAt, &o.StartedAt, &o.EndedAt, &o.writtenAt, &o.stoppedAt,
-		&o.askedAt, &o.sentBy, &o.restored, &o.archived, &o.direct)
+		&o.askedAt, &o.sentBy, &o.restored, &o.archived, &o.direct, &o.host, &o.sequence, &o.isReturned, &o.Replied)
 	o.ParentID, o.Merged = parentID.UUID, o.runNo != o.No
 	by.ID, _ = uuid.Parse(requesterID) // the platform has none
 	return o, err
@@ -47,20 +47,24 @@ func scanOrder(row *store.Row) (o order, err error) {
 
 func insertOrder(tx *store.Tx, o *order) (int64, error) {
 	by := o.Requester
+	alsoFor, err := store.JSONText(append([]int64{}, o.alsoFor...))
+	if err != nil {
+		return 0, err
+	}
 	res, err := tx.Exec(`INSERT INTO room_orders (id, room_agent_no, room_no, thread_no, item_no, message_no, parent_no, is_hand_off,
-			requester_kind, requester_no, requester_id, requester_name, floor, state, hold, created_at, written_at)
-		SELECT ?, room_agent_no, ?, ?, ?, ?, nullif(?, 0), ?, ?, ?, ?, ?, floor, 'queued', ?, ?, ? FROM room_agents WHERE room_agent_no = ?`,
+			requester_kind, requester_no, requester_id, requester_name, floor, state, hold, created_at, written_at, also_for)
+		SELECT ?, room_agent_no, ?, ?, ?, ?, nullif(?, 0), ?, ?, ?, ?, ?, floor, 'queued', ?, ?, ?, ? FROM room_agents WHERE room_agent_no = ?`,
 		o.ID, o.RoomNo, o.ThreadNo, o.ItemNo, o.MessageNo, o.parentNo, o.isHandOff,
-		by.Kind, by.No, by.ParticipantID(), by.Name, o.Hold, tx.Now(), o.writtenAt, o.AgentNo)
+		by.Kind, by.No, by.ParticipantID(), by.Name, o.Hold, tx.Now(), o.writtenAt, alsoFor, o.AgentNo)
 	return res.LastInsertID(), err
 }
 
 // updateOrder also changes the orders that share the run.
 func updateOrder(tx *store.Tx, o *order) error {
 	_, err := tx.Exec(`UPDATE room_orders SET state = ?2, hold = ?3, reason = ?4, stopped_by = ?5, exit_status = ?6, progress = ?7,
-		is_edited = ?8, is_unreachable = ?9, may_continue = ?10, started_at = ?11, ended_at = ?12, written_at = ?13, stopped_at = ?14
-		WHERE order_no = ?1 OR run_no = ?1`, o.No, o.State, o.Hold, o.Reason, o.StoppedBy, o.ExitStatus, o.Progress,
-		o.Edited, o.Unreachable, o.MayContinue, o.StartedAt, o.EndedAt, o.writtenAt, o.stoppedAt)
+		is_edited = ?8, is_unreachable = ?9, may_continue = ?10, started_at = ?11, ended_at = ?12, written_at = ?13, stopped_at = ?14,
+		has_reply = ?15 WHERE order_no = ?1 OR run_no = ?1`, o.No, o.State, o.Hold, o.Reason, o.StoppedBy, o.ExitStatus, o.Progress,
+		o.Edited, o.Unreachable, o.MayContinue, o.StartedAt, o.EndedAt, o.writtenAt, o.stoppedAt, o.Replied)
 	return err
 }
 
@@ -146,14 +150,6 @@ func hadOpenOrder(tx store.Reader, agentNo, personNo int64, at time.Time, text s
 	err = tx.QueryRow(`SELECT EXISTS (`+candidates+` AND u.ended_at IS NULL AND u.reason = '')
 		OR EXISTS (`+candidates+` AND u.ended_at > ?3 AND u.state <> 'cancelled')`, agentNo, personNo, at, text).Scan(&had)
 	return had, err
-}
-
-// selectLastTaken finds the order that an MCP agent got last in a thread, or else the last one that it is still working on.
-func selectLastTaken(tx store.Reader, agentNo, threadNo int64) (order, error) {
-	return scanOrder(tx.QueryRow(allOrders+`WHERE u.order_no = coalesce(
-		(SELECT max(order_no) FROM room_orders WHERE thread_no = ?2 AND room_agent_no = ?1 AND started_at IS NOT NULL),
-		(SELECT max(order_no) FROM room_orders INDEXED BY room_orders_running WHERE state = 'running' AND run_no IS NULL AND room_agent_no = ?1))`,
-		agentNo, threadNo))
 }
 
 // isGivenTo reports whether the message of an order is an order to another agent too.

@@ -155,9 +155,6 @@ func (t *Timeline) storeMessage(tx *store.Tx, s *scene, d Draft, out *Posted) (a
 	if err := t.createOrders(tx, s, out.Item, &r, verdicts, addressed); err != nil {
 		return nil, err
 	}
-	if err := s.closeRepeated(tx, out.Item, addressed); err != nil {
-		return nil, err
-	}
 	paused, err := s.spot.countTurn(tx, out.Item, a)
 	if err != nil {
 		return nil, err
@@ -166,10 +163,11 @@ func (t *Timeline) storeMessage(tx *store.Tx, s *scene, d Draft, out *Posted) (a
 	if out.Answers, err = t.answer(tx, s, rootOf(out.Item), notices); err != nil {
 		return nil, err
 	}
-	if out.Orders, err = currentOrders(tx, s.orders); err != nil {
+	if err := t.noteReply(tx, s); err != nil {
 		return nil, err
 	}
-	return addressed, t.postInThreads(tx, s.cast.Room.No, s.otherThreads)
+	out.Orders, err = currentOrders(tx, s.orders)
+	return addressed, err
 }
 
 // check applies the rules of a draft that need no database.
@@ -206,8 +204,7 @@ type scene struct {
 
 	stopped map[int64]string // the agents that a later stop keeps the draft from, with the name of whoever gave that
 	orders  []order          // that the draft has made or changed
-
-	otherThreads []threadNotice // posted after the answers to the draft
+	held    []order          // by the MCP hosts of the agent that posts
 }
 
 type thread struct {

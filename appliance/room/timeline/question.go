@@ -72,6 +72,9 @@ func (t *Timeline) continueIfAsking(tx *store.Tx, o *order, state room.OrderStat
 	}
 	next := order{parentNo: o.parentNo, isHandOff: o.isHandOff}
 	next.AgentNo, next.MessageNo, next.Requester = o.AgentNo, o.MessageNo, o.Requester
+	if err := next.inherit(tx, *o); err != nil {
+		return err
+	}
 	text := o.AgentName + " starts again on this message"
 	if o.Question != "" {
 		next.Hold, text = room.HoldApproval, text+" if question "+o.Question+" is approved."
@@ -116,6 +119,13 @@ func (t *Timeline) CallBack(tx *store.Tx, agentNo int64, cardID, orderID uuid.UU
 		if asking, err := selectOrder(tx, orderID); err == nil {
 			next.Requester = asking.Requester
 		} else if store.NoRowIsZero(err) != nil {
+			return err
+		}
+		held, err := selectHeld(tx, agentNo) // taking the new order releases them
+		if err == nil {
+			err = next.inherit(tx, held...)
+		}
+		if err != nil {
 			return err
 		}
 		r.delivers = []order{next}

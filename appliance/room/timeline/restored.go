@@ -23,9 +23,6 @@ func NoteOpenMentions(tx *store.Tx) error {
 		if err := insertRestoredMention(tx, m); err != nil {
 			return err
 		}
-		if err := forgetReceipt(tx, m); err != nil {
-			return err
-		}
 	}
 	return nil
 }

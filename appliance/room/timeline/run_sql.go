@@ -79,17 +79,20 @@ func hasBridgesEscapes(tx store.Reader, it room.Item) (has bool, err error) {
 
 // setup is how an agent takes orders.
 type setup struct {
-	mode  room.OrderMode
-	verbs []string
+	mode      room.OrderMode
+	verbs     []string
+	hasNewKey bool // the agent's key was replaced after this was recorded
 }
 
 func (s setup) equals(other setup) bool {
-	return s.mode == other.mode && slices.Equal(s.verbs, other.verbs)
+	return s.mode == other.mode && s.hasNewKey == other.hasNewKey && slices.Equal(s.verbs, other.verbs)
 }
 
 func selectSetup(tx store.Reader, agentNo int64) (s setup, err error) {
 	var verbs string
-	if err := tx.QueryRow(`SELECT order_mode, verbs FROM room_agents WHERE room_agent_no = ?`, agentNo).Scan(&s.mode, &verbs); err != nil {
+	err = tx.QueryRow(`SELECT order_mode, verbs, has_new_key FROM room_agents WHERE room_agent_no = ?`, agentNo).
+		Scan(&s.mode, &verbs, &s.hasNewKey)
+	if err != nil {
 		return s, err
 	}
 	s.verbs = splitVerbs(verbs)
@@ -101,7 +104,8 @@ func splitVerbs(column string) []string {
 }
 
 func storeSetup(tx *store.Tx, agentNo int64, s setup) error {
-	_, err := tx.Exec(`UPDATE room_agents SET order_mode = ?, verbs = ? WHERE room_agent_no = ?`, s.mode, strings.Join(s.verbs, "\n"), agentNo)
+	_, err := tx.Exec(`UPDATE room_agents SET order_mode = ?, verbs = ?, has_new_key = 0 WHERE room_agent_no = ?`,
+		s.mode, strings.Join(s.verbs, "\n"), agentNo)
 	return err
 }
 

@@ -176,7 +176,8 @@ func mention(names, roles []string) string {
 func (t *Timeline) targetStatuses(p Posted, names, roles []string) map[string]string {
 	out := map[string]string{}
 	tell := func(key string, m *room.Member) {
-		if p.refused[m.Agent.No] {
+		_, isAddressed := p.Statuses[m.Agent.No]
+		if p.refused[m.Agent.No] || m.Agent.Mode != room.ModeClient && !isAddressed { // a notice says why it is no order
 			out[key] = string(room.StatusNotPermitted)
 			return
 		}

@@ -74,6 +74,7 @@ type Timeline struct {
 	leases    runLeases
 	failures  runFailures
 	holds     holds
+	clients   clientCounts
 	appended  func(room.ItemKind, room.ActorKind)
 
 	appending    func(*store.Tx, *room.Room, room.Item) error

@@ -243,10 +243,13 @@ func (t *Timeline) direct(tx *store.Tx, s *scene, o *outcome, m *room.Member, c 
 	switch {
 	case len(covered) > 0:
 		done, received, err = t.withdraw(tx, s, o, a, covered)
-	case takesOrders && c.Name == room.CommandInterrupt:
-		done, err = t.stopAgent(tx, s, o.stop, a.No)
 	case takesOrders && c.Name == room.CommandReset && mayStop(s.cast, s.actor, a.No):
 		done, err = true, t.resetConversation(tx, s, o, a)
+	}
+	if err == nil && c.Name == room.CommandInterrupt { // a Switch client's agent may still have orders from an MCP host
+		var stopped bool
+		stopped, err = t.stopAgent(tx, s, o.stop, a.No)
+		done = done || stopped
 	}
 	if err != nil {
 		return err

@@ -23,11 +23,7 @@ type queuedMention struct {
 	byEdit                    bool // the event is that of the notice of an edit
 	delivered                 bool
 	answered                  bool // the agent has since posted in its thread
-	unconfirmed               bool // an MCP host has received it, and another will if that one is gone
 }
-
-// isDeliverable reports whether a client may yet get the mention, for the first time or again.
-func (m queuedMention) isDeliverable() bool { return !m.delivered || m.unconfirmed }
 
 // coveredMentions lists by agent the open mentions in the conversation of a stop, or in its whole room.
 func (t *Timeline) coveredMentions(tx store.Reader, s *scene) (map[int64][]queuedMention, error) {
@@ -35,7 +31,7 @@ func (t *Timeline) coveredMentions(tx store.Reader, s *scene) (map[int64][]queue
 	byAgent := map[int64][]queuedMention{}
 	for _, m := range all {
 		m.delivered = m.delivered || t.presence.Delivered(m.agentNo, m.sequence)
-		if m.isDeliverable() || !m.answered {
+		if !m.delivered || !m.answered {
 			byAgent[m.agentNo] = append(byAgent[m.agentNo], m)
 		}
 	}
@@ -78,21 +74,14 @@ func (t *Timeline) withdraw(tx *store.Tx, s *scene, o *outcome, a *room.Agent, m
 	return true, received, nil
 }
 
-// withdrawMention takes back a mention that counts as undelivered. It can have a receipt from before a restart.
+// withdrawMention takes back a mention that counts as undelivered.
 func (t *Timeline) withdrawMention(tx *store.Tx, m queuedMention) error {
-	if err := t.feed.Withdraw(tx, m.agentNo, m.sequence); err != nil {
-		return err
-	}
-	return forgetReceipt(tx, m)
+	return t.feed.Withdraw(tx, m.agentNo, m.sequence)
 }
 
-// closeDelivered is for a delivered mention that its sender has taken back. If its MCP host dies now, no other must get it, and
-// nobody needs a notice.
+// closeDelivered keeps MCP hosts from a mention that a client has got, even if the server dies before it has saved that.
 func closeDelivered(tx *store.Tx, m queuedMention) error {
-	if err := feed.MarkHandled(tx, m.agentNo, []int64{m.sequence}); err != nil {
-		return err
-	}
-	return forgetReceipt(tx, m)
+	return feed.MarkHandled(tx, m.agentNo, []int64{m.sequence})
 }
 
 // withdrawOwn carries out stopOwn for the sender's mentions in the whole room. It commands no client, because that
@@ -161,13 +150,6 @@ func (t *Timeline) announceExpired(tx *store.Tx, agentNo, through int64) error {
 	announced := map[thread]bool{}
 	for _, m := range mentions {
 		if m.delivered || m.answered || announced[m.thread] || t.presence.Delivered(agentNo, m.sequence) {
-			continue
-		}
-		received, err := hasReceipt(tx, m)
-		if err != nil {
-			return err
-		}
-		if received { // before a restart, which the connections have forgotten; SweepReceipts announces it
 			continue
 		}
 		announced[m.thread] = true

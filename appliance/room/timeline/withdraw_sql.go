@@ -10,8 +10,7 @@ const (
 		(SELECT name FROM room_agents WHERE room_agent_no = e.room_agent_no),
 		EXISTS (SELECT 1 FROM room_handled h WHERE h.room_agent_no = e.room_agent_no AND h.sequence = e.sequence),
 		EXISTS (SELECT 1 FROM room_items a WHERE a.thread_root_no = t.item_no AND a.item_no > i.item_no AND a.sender_kind = 'agent'
-			AND a.sender_no = e.room_agent_no AND NOT a.automatic),
-		EXISTS (SELECT 1 FROM room_receipts p WHERE p.room_agent_no = e.room_agent_no AND p.item_no = i.item_no)`
+			AND a.sender_no = e.room_agent_no AND NOT a.automatic)`
 	// The order o is what its sender wrote: the item i itself, or the message of its thread that the notice of an edit names.
 	joinOrder = ` CROSS JOIN room_items o ON o.item_no = coalesce(iif(i.automatic, (SELECT edited.item_no FROM room_items edited
 		WHERE (edited.item_no = i.thread_root_no OR edited.thread_root_no = i.thread_root_no)
@@ -19,17 +18,16 @@ const (
 	fromAllMentions = ` FROM room_events_unrolled e CROSS JOIN room_items i ON i.item_no = e.item_no` + joinOrder + `
 		CROSS JOIN room_items t ON t.item_no = coalesce(i.thread_root_no, i.item_no)
 		WHERE e.kind = 1 AND e.flag = 1 AND i.deleted_at IS NULL`
-	fromMentions     = fromAllMentions + ` AND (SELECT order_mode FROM room_agents WHERE room_agent_no = e.room_agent_no) = ''`
+	fromMentions = fromAllMentions + ` AND (SELECT order_mode FROM room_agents WHERE room_agent_no = e.room_agent_no) = ''
+		AND NOT EXISTS (SELECT 1 FROM room_orders u WHERE u.item_no = e.item_no AND u.room_agent_no = e.room_agent_no AND u.reason <> 'passed_on')`
 	writtenInChannel = `EXISTS (SELECT 1 FROM bridge_messages b WHERE b.item_no = o.item_no AND b.author_id <> '')`
 	bridgeIsBehind   = `EXISTS (SELECT 1 FROM bridge_pairs p CROSS JOIN bridges b USING (bridge_no) WHERE p.room_no = i.room_no AND b.is_behind)`
 )
 
 func scanMention(row *store.Row) (m queuedMention, err error) {
-	var hasReceipt bool
 	err = row.Scan(&m.agentNo, &m.sequence, &m.roomNo, &m.thread.no, &m.thread.id, &m.senderKind, &m.senderNo, &m.itemNo, &m.orderNo,
-		&m.agentName, &m.delivered, &m.answered, &hasReceipt)
+		&m.agentName, &m.delivered, &m.answered)
 	m.byEdit = m.itemNo != m.orderNo
-	m.unconfirmed = hasReceipt && !m.delivered
 	return m, err
 }
 
@@ -77,8 +75,10 @@ func selectMentionsBehind(tx store.Reader, agentNo int64) ([]queuedMention, erro
 // isMentionHeld reports whether a mention that a reader has just read must not be delivered. That includes one that has been
 // deleted or withdrawn since: the reader is about to be woken for that.
 func isMentionHeld(tx store.Reader, agentNo, sequence, itemNo int64) (held bool, err error) {
-	err = tx.QueryRow(`SELECT i.deleted_at IS NOT NULL OR NOT e.flag OR `+writtenInChannel+` AND `+bridgeIsBehind+`
-			AND (SELECT order_mode FROM room_agents WHERE room_agent_no = ?1) = ''
+	err = tx.QueryRow(`SELECT i.deleted_at IS NOT NULL OR NOT e.flag OR coalesce(
+				(SELECT `+waitsForBridge+` FROM room_orders u WHERE u.item_no = ?3 AND u.room_agent_no = ?1 AND u.state = 'queued'),
+				`+writtenInChannel+` AND `+bridgeIsBehind+`)
+			AND (SELECT `+hasNoRunner+` FROM room_agents a WHERE room_agent_no = ?1)
 			AND NOT EXISTS (SELECT 1 FROM room_handled WHERE room_agent_no = ?1 AND sequence = ?2)
 		FROM room_events e CROSS JOIN room_items i ON i.item_no = ?3`+joinOrder+`
 		WHERE e.room_agent_no = ?1 AND e.sequence <= ?2 ORDER BY e.sequence DESC LIMIT 1`, agentNo, sequence, itemNo).Scan(&held)
