@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/condition"
 	"signalbox/appliance/config"
@@ -163,6 +164,28 @@ func TestBridgeIsPreviewedExplainedAndCounted(t *testing.T) {
 	r.Eventually("it is counted, like the announcement", func() bool {
 		return r.Metric(`signalbox_bridge_events_total{kind="slack",outcome="sent"}`) == 2 && r.Metric("signalbox_bridge_outbox") == 0
 	})
+}
+
+func TestAnOrderFromSlackHasAStatusAndIsCancelledByAReaction(t *testing.T) {
+	needs.Time(t)
+	t.Parallel()
+	s := appliancetest.Start(t)
+	bot := enlist(s, "bot")
+	s.Write(`UPDATE room_agents SET order_mode = 'script'`)
+	p := pairSlack(t, s, seats(s, "ops", bot))
+	s.Do("PUT", "/bridges/"+p.id+"/agents/"+bot.AgentID.String(), nil, 204, nil)
+	eve := p.AddUser("eve")
+	order := p.Post(p.channel, slacktest.Message{UserID: eve, Text: "@bot deploy"})
+	s.Eventually("the status", func() bool { return p.copies("*Queued*") == 1 })
+	status := p.Messages(p.channel)[2].ID
+
+	s.Stop()
+	p.React(p.channel, status, eve, "octagonal_sign")
+	s.Restart()
+	s.Eventually("the status changes", func() bool { return p.copies("*Cancelled*") == 1 })
+	if all := p.Messages(p.channel); len(all) != 3 || all[2].ID != status || all[2].ThreadID != order || all[2].Broadcast {
+		t.Errorf("the channel: %+v", all)
+	}
 }
 
 func TestRestoredBridgeSendsNothingTwice(t *testing.T) {

@@ -30,7 +30,7 @@ func TestInteropMatrixBacklog(t *testing.T) {
 			t.Fatalf("%v: %s", err, out)
 		}
 		r.run(agent, `python3 -c 'import json, sys; print(json.load(sys.stdin)["message"]["body"])' >> heard && echo done`,
-			"--input", "json", "--max-age", age.String())
+			"--conversation", "--input", "json", "--max-age", age.String())
 		r.replies(r.say("@"+agent+" hello", ""), 1)
 	}
 

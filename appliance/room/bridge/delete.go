@@ -19,11 +19,7 @@ func (a *arrival) delete(ctx context.Context, tx *store.Tx) error {
 	if m.deleted {
 		return nil
 	}
-	// An unknown message is recorded too, in case the service delivers it after its deletion. Its author is most likely
-	// whoever deleted it.
-	if m.id == "" {
-		m.authorID = a.Sender.ID
-	}
+	// An unknown message is recorded too, in case the service delivers it after its deletion.
 	m.id, m.rootID, m.deleted = a.MessageID, a.rootID, true
 	if err := putMessage(tx, a.pair, m); err != nil || m.itemNo == 0 {
 		return err

@@ -109,6 +109,33 @@ func TestStopAtEveryCommit(t *testing.T) {
 	})
 }
 
+func TestAStatusSurvivesAStopAtEveryCommit(t *testing.T) {
+	scenario(t, func(r *rig) {
+		r.link("ann", r.ann)
+		crash := func(commits int32) {
+			r.stop()
+			lane := &dyingLane{Lane: r.db}
+			lane.left.Store(commits + 1) // one is Start's
+			r.o.Store = lane
+			r.start("first")
+			pass(3 * time.Second)
+			r.stop()
+			r.o.Store = r.db
+			r.start("first")
+		}
+		var want []string
+		for commits := range int32(8) {
+			order := r.write("ann", fmt.Sprint("@helper deploy ", commits))
+			crash(commits)
+			r.want(r.statuses(), append(want, "**Queued**")...)
+			r.event("ann", reacted(order, ""))
+			crash(commits)
+			want = append(want, "before it began. Reply `!again` to run it again. <"+order)
+			r.want(r.statuses(), want...)
+		}
+	})
+}
+
 func TestRestoreRunsAndDoublesNothing(t *testing.T) {
 	scenario(t, func(r *rig) {
 		r.link("U1", r.ann)
