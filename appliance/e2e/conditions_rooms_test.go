@@ -142,12 +142,13 @@ func mentionDeadRunner(r *conditionRig, agent string, rooms ...string) (poll fun
 	bot := r.RoomAgent(agent)
 	r.calling("PATCH", "/room-agents/"+bot.AgentID.String(), map[string]bool{"watched": false})() // or it is reported as offline instead
 	poll = func() {
-		body := testkit.Must(json.Marshal(room.RunPoll{TokenHash: secret.RoomKeyHash(uuid.NewString()), MaxTurns: 1, MaxAgeSeconds: 3600}))
+		body := testkit.Must(json.Marshal(room.RunPoll{TokenHash: secret.RoomKeyHash(uuid.NewString()), MaxTurns: 1, MaxAgeSeconds: 3600,
+			Conversation: true}))
 		request(r.t, r.Server, "POST", "/agents/"+bot.AgentID.String()+"/runs/poll", string(body), "Authorization", "Bearer "+bot.Token.Reveal())
 	}
 	poll()
 	for _, name := range rooms {
-		testkit.Must(r.Say(r.Room(name, bot), "@"+agent+" work"))
+		testkit.Must(r.Say(r.Room(name, bot), "@"+agent+" work in "+name))
 	}
 	return poll
 }

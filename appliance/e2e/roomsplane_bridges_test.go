@@ -171,7 +171,7 @@ func TestAnOrderFromSlackHasAStatusAndIsCancelledByAReaction(t *testing.T) {
 	t.Parallel()
 	s := appliancetest.Start(t)
 	bot := enlist(s, "bot")
-	s.Write(`UPDATE room_agents SET order_mode = 'script'`)
+	request(t, s, "POST", "/agents/"+bot.AgentID.String()+"/runs/poll", `{"max_turns":1,"max_age_seconds":3600}`, "Authorization", "Bearer "+bot.Token.Reveal())
 	p := pairSlack(t, s, seats(s, "ops", bot))
 	s.Do("PUT", "/bridges/"+p.id+"/agents/"+bot.AgentID.String(), nil, 204, nil)
 	eve := p.AddUser("eve")

@@ -114,12 +114,10 @@ func (c *connection) handleStopsEarly(ctx context.Context, channelID string, eve
 	return nil
 }
 
-// applyReactionsEarly keeps a batch's downloads from delaying its reactions.
+// applyReactionsEarly lets a batch's reactions overtake its downloads, and its approvals.
 func (c *connection) applyReactionsEarly(ctx context.Context, channelID string, events []chat.Event) error {
-	afterFile := false
-	for _, e := range events {
-		afterFile = afterFile || len(e.Files) > 0
-		if !afterFile || e.Kind != chat.StopReaction {
+	for i, e := range events {
+		if i == 0 || e.Kind != chat.StopReaction {
 			continue
 		}
 		err := c.inPair(ctx, channelID, func(tx *store.Tx, p Pair) error {
