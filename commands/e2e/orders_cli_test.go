@@ -25,7 +25,7 @@ func TestOrdersAreListedAndCancelledByCommand(t *testing.T) {
 	prints(`@bot\. matches nobody in this room\. Did you mean @bot\?`, "rooms", "say", "plaza", "hello @bot.")
 	r.run("bot", hangs)
 	first := r.hanging()
-	second := prints(`order (\S+): Needs confirmation\. .*!go`, "rooms", "say", "plaza", "and this, @bot.")[1]
+	second := prints(`order (\S+): Needs confirmation\. .*!go`, "rooms", "say", "plaza", "@bot. And this")[1]
 	running := prints(`(\S+)\s+bot\s+running\s+Operator\s+@bot hang`, "rooms", "orders", "plaza")[1]
 	prints(`Cancelled\. bot was stopped by Operator before it began`, "rooms", "cancel", "plaza", second)
 	prints(`Cancelling\.`, "rooms", "cancel", "plaza", running)

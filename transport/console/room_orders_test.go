@@ -88,6 +88,6 @@ func TestAMentionBeforeAFullStopGetsAnOrderOrAHint(t *testing.T) {
 	t.Parallel()
 	r := newScriptRig(t)
 	admin := signedIn(t, r.s, "admin")
-	admin.post(r.room+"/say", "body", "Please go on, @bot.").shows("place 1").lacks("matches nobody")
+	admin.post(r.room+"/say", "body", "@bot. Please deploy").shows("place 1").lacks("matches nobody")
 	admin.post(r.room+"/say", "body", "Please go on, @client.").shows("@client. matches nobody in this room. Did you mean @client?")
 }

@@ -40,9 +40,12 @@ exports.choicesAndDrafts = async (browser, { base }) => {
   const stored = () => page.evaluate(() => JSON.stringify(localStorage));
   await page.goto(base + room);
   await page.getByRole('textbox', { name: 'Message' }).fill('half a thought');
+  await page.locator('#composer [type=file]').setInputFiles({ name: 'notes.txt', mimeType: 'text/plain', buffer: Buffer.from('x') });
   assert.match(await stored(), /half a thought/);
+  await page.getByText('notes.txt').waitFor();
   await page.locator('.menu.end summary').click();
   await click(page, 'Sign out');
   await page.waitForURL(`${base}/in`);
   assert.doesNotMatch(await stored(), /half a thought/);
+  assert.deepEqual(await page.evaluate(async () => (await indexedDB.databases()).map(({ name }) => name)), ['signalbox']);
 };

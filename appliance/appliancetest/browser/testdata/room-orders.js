@@ -116,8 +116,7 @@ module.exports = async (browser, { base, room, pictures }) => {
   await useTool(message(ben, 'deploy 2'), 'Edit');
   await ben.locator('#dialog textarea').fill('@bot deploy 2.1');
   await follow(ben.locator('#dialog button', { hasText: 'Save' }));
-  const goOn = message(ben, 'deploy 2.1').getByRole('button', { name: 'Go on' });
-  if (await goOn.count()) await follow(goOn);
+  await follow(await button(message(ben, 'deploy 2.1'), 'Go on'));
   await see(message(ben, 'deploy 2.1'), 'place 1');
 
   await say(ana, '@bot deploy 4');

@@ -7,35 +7,38 @@ const outbox = []; // of {id, visitor, room, thread, body, files, at, uploads, r
 const rows = new Map(); // their elements, by id
 const remarks = new Map(); // on messages that were sent from here, by position
 
-const database = new Promise(resolve => {
-  if (!composer) return resolve();
-  const opening = indexedDB.open('signalbox');
-  opening.onupgradeneeded = () => opening.result.createObjectStore('outbox', {keyPath: 'id'});
-  opening.onsuccess = () => resolve(opening.result);
-  opening.onerror = () => resolve();
-}).catch(() => {});
-
-// stored returns the result of a request once it is committed, and undefined if the browser keeps nothing.
-async function stored(ask) {
-  const transaction = (await database)?.transaction('outbox', 'readwrite');
-  if (!transaction) return;
-  const request = ask(transaction.objectStore('outbox'));
-  return new Promise(resolve => {
-    transaction.oncomplete = () => resolve(request.result);
-    transaction.onabort = () => resolve();
-  });
+// openStore returns a function that gives the result of a request once it is committed, and undefined if the browser keeps nothing.
+function openStore(databaseName, name) {
+  const database = new Promise(resolve => {
+    if (!composer) return resolve();
+    const opening = indexedDB.open(databaseName);
+    opening.onupgradeneeded = () => opening.result.createObjectStore(name, {keyPath: 'id'});
+    opening.onsuccess = () => resolve(Object.assign(opening.result, {onversionchange: () => opening.result.close()}));
+    opening.onerror = () => resolve();
+  }).catch(() => {});
+  return async ask => {
+    const transaction = (await database)?.transaction(name, 'readwrite');
+    if (!transaction) return;
+    const request = ask(transaction.objectStore(name));
+    return new Promise(resolve => {
+      transaction.oncomplete = () => resolve(request.result);
+      transaction.onabort = () => resolve();
+    });
+  };
 }
+
+const stored = openStore('signalbox', 'outbox');
 
 const unsaved = new Set(); // ids
-async function save(entry) {
+async function save(entry, inStore = stored) {
   unsaved.add(entry.id);
-  if (await stored(store => store.put(entry)).catch(() => {})) unsaved.delete(entry.id);
+  if (await inStore(store => store.put(entry)).catch(() => {})) unsaved.delete(entry.id);
 }
 
-function forget(entry) {
+function forget(entry, inStore = stored) {
   if (outbox.includes(entry)) outbox.splice(outbox.indexOf(entry), 1);
   unsaved.delete(entry.id);
-  stored(store => store.delete(entry.id)).catch(() => {});
+  inStore(store => store.delete(entry.id)).catch(() => {});
 }
 
 function hideRow(id) {

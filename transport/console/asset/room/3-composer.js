@@ -1,5 +1,8 @@
 // Typing: the draft, replies and files.
 
+// Like a draft's text, its files outlast the page, which opening a thread replaces. Signing out deletes their database.
+const draftFiles = openStore('signalbox-drafts', 'files');
+
 function openComposer(log) {
   const {chat, messages, part, show} = log;
   const composer = part('composer');
@@ -39,8 +42,7 @@ function openComposer(log) {
       else attached.set(part('attached').appendChild(chipOf(file)), file);
     }
     part('attached').hidden = !attached.size;
-    // Like the text, the files outlast the page, which opening a thread replaces. The outbox ignores an entry without a visitor.
-    (attached.size ? save : forget)({id: draftKey, files: [...attached.values()]});
+    (attached.size ? save : forget)({id: draftKey, files: [...attached.values()]}, draftFiles);
   }
 
   function chipOf(file) {
@@ -86,7 +88,7 @@ function openComposer(log) {
   log.takeBack = takeBack;
   const touch = matchMedia('(pointer: coarse)').matches; // there Enter makes a new line, and the keyboard must not open by itself
   input.value ||= kept[draftKey] ?? '';
-  stored(store => store.get(draftKey)).then(draft => draft && attach(draft.files), () => {});
+  draftFiles(store => store.get(draftKey)).then(draft => draft && attach(draft.files), () => {});
   if (log.thread && messages.children.length === 1) addressSender(messages.firstElementChild);
   typed();
   if (!touch) input.focus({preventScroll: true});
