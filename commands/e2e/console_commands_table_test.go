@@ -65,7 +65,6 @@ var pageCommands = []pageCommand{
 	{words: "notifications show", prints: `channel: +\S`},
 	{words: "apikeys list", prints: `PREFIX`},
 	{words: "rooms explain", prints: `-bot`},
-	{words: "rooms orders"},
 	{words: "rooms tail"}, // of an empty, archived room: it has to end
 	{words: "commands explain", prints: `issued`},
 	{words: "fires explain", prints: `nightly-report|sync-stock`},

@@ -30,6 +30,7 @@ func TestEveryPageForEveryRole(t *testing.T) {
 			if c.data != "empty" {
 				shop.Call("POST", "/projects/default/brokers", shape.SetBroker{Engine: "rq", URL: "unix://" + s.Config.DataDir + "/absent.sock"}, nil)
 				shop.Call("POST", "/backups", nil, nil)
+				leaveOrders(t, s)
 			}
 			var all []*browser.Page
 			roles := browser.Roles(shop)

@@ -21,7 +21,19 @@ type scriptRig struct {
 }
 
 func newScriptRig(t *testing.T) *scriptRig {
-	r := &scriptRig{t: t, s: appliancetest.Start(t)}
+	return addScript(t, appliancetest.Start(t))
+}
+
+// leaveOrders gives the server an order that has failed and one that waits.
+func leaveOrders(t *testing.T, s *appliancetest.Server) {
+	r := addScript(t, s)
+	r.say("@bot deploy 1", "")
+	r.report("/runs/fail", room.RunReport{ID: r.poll().ID, Reason: room.RunFailed, Detail: "no such tag"}, nil)
+	r.say("@bot deploy 2", "")
+}
+
+func addScript(t *testing.T, s *appliancetest.Server) *scriptRig {
+	r := &scriptRig{t: t, s: s}
 	r.bot = r.s.RoomAgent("bot")
 	r.room = "/rooms/" + r.s.Room("plaza", r.bot, r.s.RoomAgent("client")).String()
 	r.poll()
