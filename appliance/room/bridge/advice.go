@@ -48,14 +48,22 @@ func (a *arrival) explainSilence(tx *store.Tx, text string) error {
 
 // adviseOnce gives advice about a thread or a single message.
 func (a *arrival) adviseOnce(tx *store.Tx, aboutID, text string) error {
-	if a.pair.replaying || text == "" {
+	if a.pair.replaying || a.Sender.Bot {
 		return nil
 	}
-	due, err := markAdvised(tx, a.account.no, aboutID, text, a.account.adviceLimit())
+	return a.c.adviseAccount(tx, a.pair, a.account, aboutID, a.rootID, text)
+}
+
+// adviseAccount replies in a thread, unless the account has recently had that advice about the same thing, or too much other.
+func (c *connection) adviseAccount(tx *store.Tx, p Pair, to account, aboutID, rootID, text string) error {
+	if text == "" {
+		return nil
+	}
+	due, err := markAdvised(tx, to.no, aboutID, text, to.adviceLimit())
 	if err != nil || !due {
 		return err
 	}
-	return a.advise(tx, text)
+	return c.enqueue(tx, p, entry{action: actionAdvise, advice: text, rootID: rootID})
 }
 
 func (a *arrival) adviseGuest(tx *store.Tx) error {

@@ -131,9 +131,5 @@ func (c *connection) queueHint(tx *store.Tx, p Pair, hint offlineHint) error {
 	if err != nil {
 		return store.NoRowIsZero(err)
 	}
-	due, err := markAdvised(tx, sender.no, m.id, hint.text, sender.adviceLimit())
-	if err != nil || !due {
-		return err
-	}
-	return c.enqueue(tx, p, entry{action: actionAdvise, advice: hint.text, rootID: m.rootID})
+	return c.adviseAccount(tx, p, sender, m.id, m.rootID, hint.text)
 }

@@ -35,7 +35,7 @@ func (a *arrival) react(tx *store.Tx) error {
 	if err != nil {
 		return err
 	}
-	return a.adviseOnce(tx, a.reactionID(), answer)
+	return a.c.adviseAccount(tx, a.pair, a.account, a.reactionID(), a.rootID, answer) // also in history, since the order goes on
 }
 
 // reactEarly neither records nor answers, since the reaction is handled again in its turn, for the orders that it has overtaken.

@@ -58,6 +58,18 @@ func TestAReactionCancelsWithItsAccountsPermissions(t *testing.T) {
 	}
 }
 
+func TestARefusedReactionInHistoryIsAnswered(t *testing.T) {
+	scenario(t, func(r *rig) {
+		r.link("ann", r.ann)
+		order := r.write("ann", "@helper deploy")
+		r.enable(false)
+		r.event("gus", reacted(order, "r1"))
+		r.enable(true)
+		r.want(r.saidInChannel("cancelled nothing"), "they are a guest here")
+		r.want(r.startRuns(), "deploy")
+	})
+}
+
 func TestAReactionCountsOnce(t *testing.T) {
 	scenario(t, func(r *rig) {
 		r.link("ann", r.ann)
