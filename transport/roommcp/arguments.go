@@ -190,7 +190,7 @@ func decodeArguments(args json.RawMessage, into any) error {
 		forms := map[reflect.Kind]string{reflect.Bool: "true or false", reflect.String: "a string"}
 		return fault.Field(wrong.Field, "must be %s", cmp.Or(forms[wrong.Type.Kind()], "a whole number"))
 	} else if err != nil {
-		return fault.Field("arguments", "%s", strings.TrimPrefix(err.Error(), "json: "))
+		return fault.Field("arguments", "%v", err)
 	}
 	return nil
 }

@@ -294,7 +294,8 @@ func TestALongContextIsCutAndSaysSo(t *testing.T) {
 	r.write(body, root)
 	first := h.after(nil)
 	o := first.Events[0].Order
-	if !o.Truncated || len(o.Thread) == 0 || !strings.HasSuffix(o.Thread[0].Body, "has the rest]") || !strings.HasSuffix(o.Instructions, "has the rest]") {
+	if !o.Truncated || len(o.Thread) == 0 || !strings.HasSuffix(o.Thread[0].Body, "has the rest]") ||
+		!strings.HasSuffix(o.Instructions, "has the rest]") {
 		t.Errorf("truncated %v, %d messages, %d bytes of instructions", o.Truncated, len(o.Thread), len(o.Instructions))
 	}
 	if got, _ := r.drain(func(cursor int64) waited { return h.after(cursor) }); !slices.Equal(got, []string{body}) {

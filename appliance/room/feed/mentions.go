@@ -11,8 +11,7 @@ import (
 type Mention struct {
 	Sequence int64
 	Room     room.Ref
-	ThreadNo int64 // item number of the thread that a reply belongs to; 0 if retention has removed the event
-	Dropped  bool  // by retention; it also stands for earlier ones of its room that were dropped
+	Dropped  bool // by retention; it also stands for earlier ones of its room that were dropped
 }
 
 // IsMention reports whether the event is a message addressed to the agent.

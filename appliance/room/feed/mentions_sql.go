@@ -3,7 +3,7 @@ package feed
 import "signalbox/store"
 
 // sqlUnhandled is the stored mentions of agent ?1 up to number ?2 that are not handled.
-const sqlUnhandled = `SELECT r.sequence + i.position - r.position AS sequence, r.room_no, coalesce(i.thread_root_no, i.item_no) AS thread_no
+const sqlUnhandled = `SELECT r.sequence + i.position - r.position AS sequence, r.room_no
 	FROM room_events r CROSS JOIN room_items i ON i.room_no = r.room_no
 		AND i.position BETWEEN r.position AND r.position + min(` + sqlLast + `, ?2) - r.sequence
 	WHERE r.room_agent_no = ?1 AND r.sequence <= ?2 AND r.kind = 1 AND r.flag = 1 AND NOT EXISTS
@@ -11,11 +11,11 @@ const sqlUnhandled = `SELECT r.sequence + i.position - r.position AS sequence, r
 
 func selectUnhandled(tx store.Reader, agentNo, dropped int64) ([]Mention, error) {
 	return store.All(tx, func(row *store.Row) (m Mention, err error) {
-		err = row.Scan(&m.Sequence, &m.Room.No, &m.Room.ID, &m.Room.Name, &m.ThreadNo)
+		err = row.Scan(&m.Sequence, &m.Room.No, &m.Room.ID, &m.Room.Name)
 		m.Dropped = m.Sequence <= dropped
 		return m, err
-	}, `SELECT m.sequence, m.room_no, rooms.id, rooms.name, m.thread_no FROM (`+sqlUnhandled+`
-			UNION ALL SELECT unhandled, room_no, 0 FROM room_dropped WHERE room_agent_no = ?1 AND unhandled > 0) m
+	}, `SELECT m.sequence, m.room_no, rooms.id, rooms.name FROM (`+sqlUnhandled+`
+			UNION ALL SELECT unhandled, room_no FROM room_dropped WHERE room_agent_no = ?1 AND unhandled > 0) m
 		CROSS JOIN rooms ON rooms.room_no = m.room_no ORDER BY m.sequence`, agentNo, int64(maxSequence))
 }
 

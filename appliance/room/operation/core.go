@@ -181,25 +181,13 @@ func (r *request) draft() timeline.Draft {
 	return timeline.Draft{Actor: r.actor, RoomID: r.room.ID, Body: r.text("body"), ThreadID: r.text("thread_id"), TxnID: r.TxnID}
 }
 
-// Posted is the result of an operation that posts a message.
-type Posted interface {
-	// Where returns the message's room, and its thread or 0.
-	Where() (roomNo, threadNo int64)
-}
-
 type postedMessage struct {
 	EventID uuid.UUID `json:"event_id"`
-
-	roomNo, threadNo int64
 }
-
-func postOf(it room.Item) postedMessage { return postedMessage{it.ID, it.RoomNo, it.ThreadNo} }
-
-func (p postedMessage) Where() (roomNo, threadNo int64) { return p.roomNo, p.threadNo }
 
 func (r *request) postMessage() (any, error) {
 	p, err := r.svc.Timeline.Post(r.ctx, r.draft())
-	return postOf(p.Item), err
+	return postedMessage{p.Item.ID}, err
 }
 
 type postedTargeted struct {
@@ -210,7 +198,7 @@ type postedTargeted struct {
 func (r *request) sendTargeted() (any, error) {
 	p, statuses, err := r.svc.Timeline.PostTargeted(r.ctx, r.draft(),
 		timeline.Targets{Names: r.names("target_names"), Roles: r.names("target_roles")})
-	return postedTargeted{postOf(p.Item), statuses}, err
+	return postedTargeted{postedMessage{p.Item.ID}, statuses}, err
 }
 
 type roomContext struct {

@@ -146,5 +146,5 @@ func (r *request) sendFile() (_ any, err error) {
 		}
 		return nil, err
 	}
-	return sentFile{postOf(posted.Item), room.MediaHandle(d.Attachments[0].Media), d.Attachments[0].Filename}, nil
+	return sentFile{postedMessage{posted.Item.ID}, room.MediaHandle(d.Attachments[0].Media), d.Attachments[0].Filename}, nil
 }
