@@ -63,7 +63,7 @@ var typedFields = map[string][]string{
 	"paused":            {"--all"},
 	"person":            {"PERSON"},
 	"person_id":         {"--person"},
-	"person_ids":        {"--person"},
+	"person_ids":        {"--person", "USER"},
 	"policies":          {"--retention", "--verify", "--keep-free"},
 	"policy":            {"--file", "--open"},
 	"project_id":        {"--project"},

@@ -9,7 +9,9 @@ import (
 	"strings"
 	"testing"
 
+	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/browser"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/chat/chattest"
 	"signalbox/transport/chat/matrix/matrixtest"
@@ -77,6 +79,13 @@ func TestInteropMatrixOnAPhone(t *testing.T) {
 		seen[m.ThreadID+m.Text] = true
 	}
 	r.checkConversation(regexp.MustCompile(`/rooms/[0-9a-f-]{36}`).FindString(proposal.Text))
+
+	var deployer shape.RegisteredAgent
+	r.rest("POST", "/room-agents", map[string]string{"name": "deployer"}, &deployer)
+	r.says(cli.ExitOK, "", "rooms invite ops deployer")
+	appliancetest.CallTool(t, r.server.baseURL(), deployer.APIKey, "ask_approval", map[string]any{"room_id": "ops", "question": "Deploy 2.4?"})
+	ada.Post("", regexp.MustCompile(`!approve \d+`).FindString(hear("", "Deploy 2.4").Text))
+	hear("", "approved by .?Ada")
 }
 
 // checkConversation checks the room's side: each question arrived once, and only those of the linked account were answered.

@@ -62,7 +62,7 @@ the program again from its beginning, and the same question is then approved at 
 func newRunClient(o *cli.Options) (c roomclient.Config, err error) {
 	c.Endpoint, c.Token = o.Stdio.Getenv("ROOM_OPS_URL"), secret.NewText(o.Stdio.Getenv("ROOM_TOKEN"))
 	if c.Endpoint == "" || c.Token.Reveal() == "" {
-		return c, cli.Usagef("ROOM_OPS_URL and ROOM_TOKEN are not set; only a program that `signalbox roomagents run` has started can ask")
+		return c, cli.Usagef("ROOM_OPS_URL and ROOM_TOKEN are not set; only a runner's program can ask")
 	}
 	err = setUpHTTP(o, o.Stdio, &c)
 	return c, err

@@ -47,7 +47,7 @@ var roomRoutes = []route{
 	{request: "PATCH /room-agents/{agent}", body: `{"watched":true}`},
 	{request: "PUT /room-agents/{agent}/policy", body: `{"policy":{"rules":[{"owner":true}]}}`,
 		fields: under("policy.rules.0", "rooms room_groups users agents owner_agents guests")},
-	{request: "PUT /room-agents/{agent}/approvers", body: `{"person_ids":[]}`},
+	{request: "PUT /room-agents/{agent}/approvers", body: `{"person_ids":["{person}"]}`},
 	{request: "GET /room-grants", query: "agent"},
 	{request: "POST /room-grants", body: `{"agent_id":"{agent}","room_ids":["{room}"],"project":"default"}`, fields: "archive"},
 	// The unknown room and bridge keep every probe from contacting a chat service.

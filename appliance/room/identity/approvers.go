@@ -41,7 +41,7 @@ func (d *Identity) SetApprovers(ctx context.Context, by room.Actor, id uuid.UUID
 		}
 		for _, user := range users {
 			if _, err := PersonByID(tx, user); fault.Is(err, fault.NotFound) {
-				return fault.New(fault.NotFound, "user %s not found", user).At("person_ids")
+				return fault.Field("person_ids", "%s is not the id of a user", user)
 			} else if err != nil {
 				return err
 			}
