@@ -55,7 +55,13 @@ func failingRunner(r *conditionRig) func() {
 	return failRuns(r, "bot", "ops")
 }
 
+// stopWatching keeps a runner that the test plays, and that has no connection, from being reported as offline.
+func stopWatching(r *conditionRig, bot roomclient.Config) {
+	r.calling("PATCH", "/room-agents/"+bot.AgentID.String(), map[string]bool{"watched": false})()
+}
+
 func startRun(r *conditionRig, bot roomclient.Config, in uuid.UUID, question string) *room.RunInput {
+	stopWatching(r, bot)
 	testkit.Must(r.Say(in, question))
 	poll := room.RunPoll{TokenHash: secret.RoomKeyHash(uuid.NewString()), MaxTurns: 1, MaxAgeSeconds: 3600}
 	body := string(testkit.Must(json.Marshal(poll)))
@@ -140,7 +146,7 @@ func deadRunner(r *conditionRig) func() {
 
 func mentionDeadRunner(r *conditionRig, agent string, rooms ...string) (poll func()) {
 	bot := r.RoomAgent(agent)
-	r.calling("PATCH", "/room-agents/"+bot.AgentID.String(), map[string]bool{"watched": false})() // or it is reported as offline instead
+	stopWatching(r, bot)
 	poll = func() {
 		body := testkit.Must(json.Marshal(room.RunPoll{TokenHash: secret.RoomKeyHash(uuid.NewString()), MaxTurns: 1, MaxAgeSeconds: 3600,
 			Conversation: true}))
@@ -269,7 +275,7 @@ func TestADeadRunnerInTwoRoomsIsOneMessage(t *testing.T) {
 	const opening = "opened agent bot is not listening in ops: 1 message waits; agent bot is not listening in dev: 1 message waits"
 	r.wantTitles(opening)
 	for _, name := range []string{"ops", "dev"} {
-		id := uuid.MustParse(r.Text(`SELECT hex(i.id) FROM room_items i JOIN rooms r USING (room_no) WHERE r.name = ? AND body = '@bot work'`, name))
+		id := uuid.MustParse(r.Text(`SELECT hex(i.id) FROM room_items i JOIN rooms r USING (room_no) WHERE r.name = ? AND body LIKE '@bot %'`, name))
 		r.calling("DELETE", "/room-messages/"+id.String(), nil)()
 	}
 	r.wantTitles(opening, "removed Closed: .* but it is still not listening.*")

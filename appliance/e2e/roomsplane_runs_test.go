@@ -21,7 +21,7 @@ func TestRunTokenActsAsTheAgentAndHoldsNothing(t *testing.T) {
 		_, err := s.Say(plaza, "@bot work")
 		must(t, err)
 		var out room.RunPolled
-		poll := room.RunPoll{TokenHash: secret.RoomKeyHash(token), MaxTurns: 1, MaxAgeSeconds: 60}
+		poll := room.RunPoll{TokenHash: secret.RoomKeyHash(token), MaxTurns: 1, MaxAgeSeconds: 60, Conversation: true}
 		must(t, bot.Do(limit(t), "POST", own+"/runs/poll", poll, nil, &out))
 		return out.Run
 	}
