@@ -95,6 +95,7 @@ var typedFields = map[string][]string{
 	"timeout_seconds":   {"--deadline"},
 	"token":             {"--token-file"},
 	"url":               {"--url-file"},
+	"watched":           {"--off"},
 	"worker_name":       {"--worker"},
 	"write_visibility":  {"--write"},
 }

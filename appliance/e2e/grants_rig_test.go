@@ -52,8 +52,9 @@ func granting(what, room string) string {
 func (r *accessRig) runIn(room string) string {
 	r.t.Helper()
 	token := "run-in-" + room
-	r.want(201, "local", `POST /api/v1/rooms/$`+room+`/messages {"body":"@bot look","request_id":"`+token+`"}`)
-	r.contains("bot", `POST /agents/$bot/runs/poll {"token_sha256":"`+secret.RoomKeyHash(token)+`","max_turns":1,"max_age_seconds":60}`, "$"+room)
+	r.want(201, "local", `POST /api/v1/rooms/$`+room+`/messages {"body":"@bot look at `+room+`","request_id":"`+token+`"}`)
+	r.contains("bot", `POST /agents/$bot/runs/poll {"token_sha256":"`+secret.RoomKeyHash(token)+
+		`","max_turns":1,"max_age_seconds":60,"conversation":true}`, "$"+room)
 	r.headers[token] = keyHeader(token)
 	return token
 }

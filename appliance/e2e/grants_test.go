@@ -143,9 +143,9 @@ func TestGrantsStayOutOfARunInAnotherRoom(t *testing.T) {
 	if rooms := h.reads("list_rooms", "$lobby"); strings.Contains(rooms, r.ids["ops"]) {
 		t.Errorf("the run knows of %s", rooms)
 	}
-	unlisted := r.operations("bot")
+	unlisted, needNoRoom := r.operations("bot"), []string{"list_rooms", "search_messages", "wait_for_approval"}
 	for _, tool := range h.lists("") {
-		if unlisted[tool.Name].Input.Properties["room_id"] == nil && tool.Name != "list_rooms" && tool.Name != "search_messages" {
+		if unlisted[tool.Name].Input.Properties["room_id"] == nil && !slices.Contains(needNoRoom, tool.Name) {
 			t.Errorf("a run has %s, which is not confined to a room", tool.Name)
 		}
 		delete(unlisted, tool.Name)

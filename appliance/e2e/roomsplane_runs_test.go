@@ -18,7 +18,7 @@ func TestRunTokenActsAsTheAgentAndHoldsNothing(t *testing.T) {
 	bot := s.RoomAgent("bot")
 	plaza, other, own := s.Room("plaza", bot), s.Room("other", bot), "/agents/"+bot.AgentID.String()
 	start := func(token string) *room.RunInput {
-		_, err := s.Say(plaza, "@bot work")
+		_, err := s.Say(plaza, "@bot work "+token)
 		must(t, err)
 		var out room.RunPolled
 		poll := room.RunPoll{TokenHash: secret.RoomKeyHash(token), MaxTurns: 1, MaxAgeSeconds: 60, Conversation: true}
