@@ -147,6 +147,21 @@ func TestAnOrderWaitsForItsCorrectionInTheSameBatch(t *testing.T) {
 	}
 }
 
+func TestAnMCPHostDoesNotHearOfAnOrderThatItsBatchCancels(t *testing.T) {
+	scenario(t, func(r *rig) {
+		r.setMode(room.ModeMCP)
+		r.link("ann", r.ann)
+		host := r.newClient()
+		r.fail(errDown) // the download is repeated after a pause
+		r.deliver(chat.Batch{Events: []chat.Event{posted("m1", "@helper deploy"), withFile("log", posted("m2", "the log")), reacted("m1", "r1")}})
+		r.want(r.orderStates(), "queued")
+		r.want(host.mentions())
+		pass(5 * time.Second)
+		r.want(r.orderStates(), "cancelled stopped")
+		r.want(host.mentions())
+	})
+}
+
 func TestHistoryTakesOrdersBackAndStartsNone(t *testing.T) {
 	type events = []chat.Event
 	for name, c := range map[string]struct {
