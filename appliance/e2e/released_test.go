@@ -62,8 +62,8 @@ const (
 const withoutPaging = `DROP TABLE inventory_queries; ALTER TABLE inventory_requests DROP COLUMN single; ALTER TABLE inventory_requests DROP COLUMN next_page;
 	ALTER TABLE archive_route_updates DROP COLUMN buffered`
 
-// TestReleasedRunsBecomeOrders checks that these rows arrive.
-const movedToOrders = `DROP TABLE IF EXISTS room_stop_hints; DROP TABLE room_runs; DROP TABLE room_runners`
+// TestReleasedRunsBecomeOrders and TestUpgradeMakesOrdersOfReceipts check that these rows arrive.
+const movedToOrders = `DROP TABLE IF EXISTS room_stop_hints; DROP TABLE room_runs; DROP TABLE room_runners; DROP TABLE IF EXISTS room_receipts`
 
 // intendedChanges says, for each fixture and in its own schema, which values migrations change on purpose.
 var intendedChanges = map[string][]string{
