@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"fmt"
 	"maps"
 	"net/http"
 	"strconv"
@@ -234,7 +235,7 @@ func (f *fakeServer) roomAgentRoutes(locked lockedRoute, one oneRoute) {
 	one("GET /room-agents/{id}/policy", &r.agents, "agent", func(w http.ResponseWriter, _ *http.Request, a object) { policy(w, a) })
 	one("PUT /room-agents/{id}/policy", &r.agents, "agent", func(w http.ResponseWriter, req *http.Request, a object) {
 		p := readBody(req)["policy"]
-		if p == nil {
+		if p == nil || strings.Contains(fmt.Sprint(p), "guests:false") { // the fake has no guests
 			a["policy"] = nil
 		} else if rules, ok := p.(object)["rules"].([]any); ok && len(rules) == 1 {
 			a["policy"] = ownerOnlyPolicy()

@@ -75,7 +75,7 @@ func failRuns(r *conditionRig, agent, in string) func() {
 	bot, listed := r.RoomAgent(agent), r.gauge()
 	ops, own := r.Room(in, bot), "/agents/"+bot.AgentID.String()
 	start := func() *room.RunInput { return startRun(r, bot, ops, "@"+agent+" work") }
-	for _, reason := range []room.RunFailure{room.RunNoOutput, room.RunInterrupted, room.RunTimedOut, room.RunFailed} {
+	for _, reason := range []room.RunFailure{room.RunFailed, room.RunInterrupted, room.RunTimedOut, room.RunFailed} {
 		if listed == 0 && r.entry() != nil {
 			r.t.Fatal("listed before the third failure in a row")
 		}

@@ -76,6 +76,7 @@ var pageCommands = []pageCommand{
 	{words: "jobs preview show", prints: `PATH`},
 	{words: "apikeys setups", prints: `MAKER`},
 	{words: "users setups", prints: `MAKER`},
+	{words: "roomagents approvers"},
 	{words: "roomagents policy", prints: `addressable by`},
 	{words: "copies show", printsTitle: true, mayEndWith: copiesAreFew},
 

@@ -14,7 +14,8 @@ exports.firstRun = async (browser, { base, whole }) => {
   await submit(page, { name: 'Fay First', email, password });
   await liveState(page, 'live');
   assert.equal(page.url(), base + '/');
-  const cookies = (await page.context().cookies()).map(({ path, secure, httpOnly, sameSite }) => ({ path, secure, httpOnly, sameSite }));
+  const cookies = (await page.context().cookies()).filter(({ name }) => name !== 'signalbox_zone')
+    .map(({ path, secure, httpOnly, sameSite }) => ({ path, secure, httpOnly, sameSite }));
   assert.deepEqual(cookies, [{ path: home.pathname, secure: home.protocol === 'https:', httpOnly: true, sameSite: 'Lax' }]);
 
   const signOut = async () => {

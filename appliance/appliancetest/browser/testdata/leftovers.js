@@ -29,7 +29,7 @@ exports.choicesAndDrafts = async (browser, { base }) => {
   const ada = (await ask('call', 'GET', '/people')).find((/** @type {{email: string}} */ user) => user.email === 'ada@shop.example');
   const room = `/rooms/${(await ask('call', 'POST', '/rooms', '{"name": "leftovers"}')).id}`;
   await ask('call', 'POST', `${room}/people`, JSON.stringify({ person_ids: [ada.id], manager: true }));
-  const page = await visit(browser, base, 'ada', `${room}/edit`);
+  const page = await visit(browser, base, 'ada', `${room}/edit`, { failures: /status of 401/ }); // the room's poll ends with the session
   await page.locator('[name=read_visibility][value=private]').check();
   await page.locator('[name=read_visibility][value=public]').check();
   await page.goto(base + room);
