@@ -3,6 +3,7 @@ package e2e
 import (
 	"os/exec"
 	"regexp"
+	"strings"
 	"testing"
 
 	"signalbox/appliance/appliancetest/needs"
@@ -15,7 +16,9 @@ func TestOrdersAreListedAndCancelledByCommand(t *testing.T) {
 	r := newRunnerRig(t)
 	prints := func(pattern string, args ...string) []string {
 		t.Helper()
-		out, err := exec.CommandContext(t.Context(), r.server.binary, append(args, "--data-dir", r.server.dir)...).CombinedOutput()
+		cmd := exec.CommandContext(t.Context(), r.server.binary, append(args, "--data-dir", r.server.dir)...)
+		cmd.Stdin = strings.NewReader("@bot one more\n") // for rooms chat
+		out, err := cmd.CombinedOutput()
 		found := regexp.MustCompile(pattern).FindStringSubmatch(string(out))
 		if err != nil || found == nil {
 			t.Fatalf("%v: %v: %s", args, err, out)
@@ -36,4 +39,5 @@ func TestOrdersAreListedAndCancelledByCommand(t *testing.T) {
 		return len(open) == 0
 	})
 	prints(`order \S+: Queued\.|order \S+: Running\.`, "rooms", "say", "plaza", "!again", "--thread", first)
+	prints(`order \S+: Needs confirmation\.`, "rooms", "chat", "plaza")
 }

@@ -14,15 +14,15 @@ exports.firstRun = async (browser, { base, whole }) => {
   await submit(page, { name: 'Fay First', email, password });
   await liveState(page, 'live');
   assert.equal(page.url(), base + '/');
-  const cookies = (await page.context().cookies()).filter(({ name }) => name !== 'signalbox_zone')
-    .map(({ path, secure, httpOnly, sameSite }) => ({ path, secure, httpOnly, sameSite }));
+  const sessionCookies = async () => (await page.context().cookies()).filter(({ name }) => name !== 'signalbox_zone');
+  const cookies = (await sessionCookies()).map(({ path, secure, httpOnly, sameSite }) => ({ path, secure, httpOnly, sameSite }));
   assert.deepEqual(cookies, [{ path: home.pathname, secure: home.protocol === 'https:', httpOnly: true, sameSite: 'Lax' }]);
 
   const signOut = async () => {
     await click(page, 'Fay First');
     await click(page, 'Sign out');
     await page.waitForURL(base + '/in');
-    assert.deepEqual(await page.context().cookies(), []);
+    assert.deepEqual(await sessionCookies(), []);
   };
   await signOut();
   await page.goto(link);
