@@ -200,18 +200,22 @@ func (p *Proposal) queuedText(queued int) string {
 }
 
 // ending judges the task that the retry made, which is zero until an event reports it. A job that keeps its id, as RQ's does,
-// shows its old failure until it has run again.
+// shows its old failure until it has run again. An exact retry keeps the id too, and has a record of its own end.
 func (r queuedRetry) ending(engine string, t *task.Task) ending {
 	sameID := r.newID == "" || r.newID == r.oldID
 	isOldEnd := sameID && optional.Value(t.FinishedAt).Equal(r.failedAt)
+	state := t.State
+	if r.isExact {
+		state, isOldEnd = r.endState, false
+	}
 	switch {
-	case sameID && engine == "celery":
+	case sameID && engine == "celery" && !r.isExact:
 		return untraceable
-	case t.State == task.Success:
+	case state == task.Success:
 		return succeeded
-	case t.State == task.Failure && !isOldEnd:
+	case state == task.Failure && !isOldEnd:
 		return failedAgain
-	case t.State == task.Revoked:
+	case state == task.Revoked:
 		return cancelled
 	case !t.LostAt.IsZero() && !t.Orphaned: // an orphaned task may still be running
 		return lost

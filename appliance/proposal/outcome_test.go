@@ -24,9 +24,20 @@ func TestEndingOfARetry(t *testing.T) {
 		"same id, new failure": {"rq", "", task.Task{State: task.Failure, FinishedAt: &second}, failedAgain},
 		"same id, success":     {"rq", "", task.Task{State: task.Success, FinishedAt: &second}, succeeded},
 	} {
-		got := queuedRetry{"a", c.newID, first}.ending(c.engine, &c.task)
+		got := queuedRetry{oldID: "a", newID: c.newID, failedAt: first}.ending(c.engine, &c.task)
 		if got != c.want {
 			t.Errorf("%s: %s", name, endings[got].counted)
+		}
+	}
+}
+
+func TestEndingOfAnExactRetry(t *testing.T) {
+	stillFailed := task.Task{State: task.Failure, FinishedAt: new(time.Unix(100, 0))}
+	for state, want := range map[string]ending{"": unfinished, task.Started: unfinished, task.Success: succeeded, task.Failure: failedAgain,
+		task.Revoked: cancelled} {
+		r := queuedRetry{oldID: "a", newID: "a", failedAt: *stillFailed.FinishedAt, isExact: true, endState: state}
+		if got := r.ending("celery", &stillFailed); got != want {
+			t.Errorf("%q: %s", state, endings[got].counted)
 		}
 	}
 }

@@ -107,6 +107,8 @@ func policyEvicts(tx store.Reader, id uuid.UUID) (evicts bool, err error) {
 type queuedRetry struct {
 	oldID, newID string    // of the task; newID is "" if the agent named none
 	failedAt     time.Time // of the failure that was retried
+	isExact      bool
+	endState     string // of the run that an exact retry has led to
 }
 
 // sqlCommands selects as c the command ?1 and, of a bulk retry, its children.
@@ -117,9 +119,9 @@ const sqlCommands = `(SELECT ?1 AS command_no UNION ALL SELECT t.command_no FROM
 // selectQueued lists the confirmed retries of a command: itself, or the children of a bulk retry.
 func selectQueued(tx store.Reader, commandNo int64) ([]queuedRetry, error) {
 	return store.All(tx, func(row *store.Row) (r queuedRetry, err error) {
-		err = row.Scan(&r.oldID, &r.newID, &r.failedAt)
+		err = row.Scan(&r.oldID, &r.newID, &r.failedAt, &r.isExact, &r.endState)
 		return r, err
-	}, `SELECT x.task_id, coalesce(x.new_task_id, ''), x.task_finished_at
+	}, `SELECT x.task_id, coalesce(x.new_task_id, ''), x.task_finished_at, x.is_exact, coalesce(x.end_state, '')
 		FROM `+sqlCommands+` CROSS JOIN task_retries x ON x.command_no = c.command_no WHERE x.state = 'retried' AND `+task.SQLNamedRetry, commandNo)
 }
 
