@@ -296,7 +296,33 @@ func TestQuestionIsAnsweredFromAChat(t *testing.T) {
 	r.s.Eventually("the replay is over", func() bool { return r.s.Count(`SELECT count(*) FROM bridges WHERE is_behind`) == 0 })
 	r.gets(q, "", "pending")
 
+	takenBack := r.ask(started.as, "Deploy to production?")
+	r.disconnect()
+	r.s.Stop()
+	post(olga, "!approve "+takenBack.Code)
+	post(olga, "!reject "+takenBack.Code)
+	r.s.Restart()
+	hears("That changed nothing. Question " + takenBack.Code)
+	r.gets(takenBack, "", "rejected")
+
 	post(olga, approve)
 	hears("approved by")
 	r.has(1, `audit_log WHERE action = 'question.approved' AND metadata ->> 'via' = 'chat'`)
+	post(olga, "!reject "+q.Code)
+	hears("Question " + q.Code + " of bot: rejected")
+	r.gets(q, "", "rejected")
+}
+
+func TestDeletingAnOrderErasesItsOpenQuestion(t *testing.T) {
+	t.Parallel()
+	r := newQuestionRig(t)
+	r.poll(room.RunPoll{Starting: true})
+	r.say("@bot deploy PLUGH", "")
+	started, _ := r.poll(room.RunPoll{})
+	r.ask(started.as, "Deploy PLUGH?")
+	var open []shape.Order
+	r.s.Do("GET", r.room+"/orders", nil, 200, &open)
+	r.s.Do("DELETE", "/room-messages/"+open[0].MessageID, nil, 200, nil)
+	r.has(0, `room_items WHERE body LIKE '%PLUGH%'`)
+	r.has(0, `audit_log WHERE metadata LIKE '%PLUGH%'`)
 }

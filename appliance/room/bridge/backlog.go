@@ -55,7 +55,24 @@ func settle(events []chat.Event) []chat.Event {
 			settled = append(settled, e)
 		}
 	}
-	return settled
+	return approvalsLast(settled)
+}
+
+// approvalsLast moves each approval that a rejection follows to the end of its batch, or an agent could act on one that was taken back long ago.
+func approvalsLast(events []chat.Event) []chat.Event {
+	is := func(e chat.Event, command string) bool {
+		name, _, _ := room.ParseTyped(e.Text)
+		return e.Kind == chat.Posted && name == command
+	}
+	var ordered, approvals []chat.Event
+	for i, e := range events {
+		if is(e, room.CommandApprove) && slices.ContainsFunc(events[i:], func(e chat.Event) bool { return is(e, room.CommandReject) }) {
+			approvals = append(approvals, e)
+		} else {
+			ordered = append(ordered, e)
+		}
+	}
+	return append(ordered, approvals...)
 }
 
 // replaces reports whether an edit is newer than one that was delivered before it. Slack dates edits only to the second.
@@ -136,13 +153,13 @@ func (c *connection) applyReactionsEarly(ctx context.Context, channelID string, 
 
 // lastCorrection is the index of the last event that may cancel or pause an order of its own batch; 0 if there is none.
 func lastCorrection(events []chat.Event) (last int) {
-	threads := map[string]bool{}
+	threads, senders := map[string]bool{}, map[string]bool{}
 	for i, e := range events {
-		if e.Kind == chat.StopReaction && len(threads) > 0 || e.Kind == chat.Posted && threads[e.ThreadID] {
+		if e.Kind == chat.StopReaction && len(threads) > 0 || e.Kind == chat.Posted && (threads[e.ThreadID] || senders[e.Sender.ID]) {
 			last = i
 		}
 		if e.Kind == chat.Posted || e.Kind == chat.Edited {
-			threads[e.MessageID], threads[cmp.Or(e.ThreadID, e.MessageID)] = true, true
+			threads[e.MessageID], threads[cmp.Or(e.ThreadID, e.MessageID)], senders[e.Sender.ID] = true, true, true
 		}
 	}
 	return last

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/google/uuid"
+	"golang.org/x/text/width"
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
@@ -51,7 +52,7 @@ func (s *Service) Answer(ctx context.Context, by room.Actor, roomID, id uuid.UUI
 		if !isAmong(approvers, by.ID) {
 			return fault.New(fault.Forbidden, "you are not an approver of %s", q.AgentName)
 		}
-		if err := s.settle(ctx, tx, &q); err != nil || q.State != Pending {
+		if err := s.settle(ctx, tx, &q); err != nil || !q.takes(approve) {
 			return err
 		}
 		err = s.decide(ctx, tx, &q, by, room.ViaConsole, approve)
@@ -62,7 +63,7 @@ func (s *Service) Answer(ctx context.Context, by room.Actor, roomID, id uuid.UUI
 
 // AnswerTyped implements timeline.Questions.
 func (s *Service) AnswerTyped(ctx context.Context, tx *store.Tx, roomNo int64, d timeline.Draft, approve bool, args string) (string, error) {
-	words := strings.Fields(args)
+	words := strings.Fields(width.Fold.String(args))
 	switch {
 	case d.Via == "":
 		return "That decided nothing. Answer in the console, or in a new message from your linked chat account.", nil
@@ -74,8 +75,13 @@ func (s *Service) AnswerTyped(ctx context.Context, tx *store.Tx, roomNo int64, d
 	if found, err := store.Found(err); !found {
 		return "That decided nothing: no question in this room has that code. A proposal has no code: decide it in the console.", err
 	}
-	if err := s.settle(ctx, tx, &q); err != nil || q.State != Pending {
-		return "That changed nothing. " + q.summary(), err
+	switch err := s.settle(ctx, tx, &q); {
+	case err != nil:
+		return "", err
+	case q.State == Used && !approve:
+		return "That came too late, because the agent has the approval. To stop it, reply `!stop` in its thread. " + q.summary(), nil
+	case !q.takes(approve):
+		return "That changed nothing. " + q.summary(), nil
 	}
 	approvers, err := approversIn(tx, &q)
 	if err != nil || !isAmong(approvers, d.Actor.ID) {
@@ -83,6 +89,11 @@ func (s *Service) AnswerTyped(ctx context.Context, tx *store.Tx, roomNo int64, d
 	}
 	err = s.decide(ctx, tx, &q, d.Actor, d.Via, approve)
 	return q.summary(), err
+}
+
+// takes reports whether an answer still counts. An approval can be taken back until the agent has collected it.
+func (q *Question) takes(approve bool) bool {
+	return q.State == Pending || q.State == Approved && !approve
 }
 
 func (s *Service) decide(ctx context.Context, tx *store.Tx, q *Question, by room.Actor, via room.Via, approve bool) error {

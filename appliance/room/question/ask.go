@@ -82,7 +82,7 @@ func (s *Service) Ask(ctx context.Context, by room.Agent, in room.Ref, r Request
 		if err := s.post(tx, &q, by, r.ThreadID, quote, masked); err != nil {
 			return err
 		}
-		return s.record(ctx, tx, &q, by.ID, "question.asked", map[string]any{"question": s.Redactor.Text(r.Text), "detail_bytes": len(r.Detail)})
+		return s.record(ctx, tx, &q, by.ID, "question.asked", map[string]any{"detail_bytes": len(r.Detail)})
 	})
 	return q, err
 }

@@ -76,7 +76,7 @@ type Service struct {
 	waits waits
 }
 
-// record leaves an audit row. by is uuid.Nil for the server itself.
+// record leaves an audit row, without the text, which must stay erasable. by is uuid.Nil for the server itself.
 func (s *Service) record(ctx context.Context, tx *store.Tx, q *Question, by uuid.UUID, action string, fields map[string]any) error {
 	fields["code"], fields["asked_by"], fields["room_id"], fields["sha256"] = q.Code, q.AgentName, q.Room.ID, q.digest
 	metadata, err := json.Marshal(fields)

@@ -158,13 +158,11 @@ func (t *Timeline) cancelFor(tx *store.Tx, cast *room.Cast, by room.Actor, order
 	return len(c.reached) > 0, t.announceBegun(tx, c)
 }
 
-// cancelDeleted cancels the orders of a deleted item. What their agents have said of their progress may quote it.
+// cancelDeleted cancels the orders of a deleted item.
 func (t *Timeline) cancelDeleted(tx *store.Tx, it room.Item) error {
 	orders, err := selectOrdersOf(tx, it.No)
 	for i := 0; i < len(orders) && err == nil; i++ {
-		if orders[i].Progress != "" {
-			err = t.setProgress(tx, orders[i].runNo, "")
-		}
+		err = t.eraseQuotes(tx, orders[i].runNo)
 	}
 	c := &cancellation{reason: room.ReasonDeleted}
 	if err == nil {
@@ -174,6 +172,24 @@ func (t *Timeline) cancelDeleted(tx *store.Tx, it room.Item) error {
 		return err
 	}
 	return t.announceBegun(tx, c)
+}
+
+// eraseQuotes removes what a run may have quoted of a deleted message: its progress, and the questions that nobody has answered.
+func (t *Timeline) eraseQuotes(tx *store.Tx, runNo int64) error {
+	run, err := selectOrderByNo(tx, runNo)
+	if err != nil {
+		return err
+	}
+	cards, err := selectPendingCards(tx, run.ID)
+	for i := 0; i < len(cards) && err == nil; i++ {
+		if !cards[i].Deleted() {
+			_, err = t.Delete(tx, cards[i])
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return t.setProgress(tx, runNo, "")
 }
 
 // channelSkew is more than the times of two bridged messages can be off against each other.

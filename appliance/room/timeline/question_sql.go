@@ -3,6 +3,7 @@ package timeline
 import (
 	"github.com/google/uuid"
 
+	"signalbox/appliance/room"
 	"signalbox/store"
 )
 
@@ -31,4 +32,13 @@ func selectHostsOrderID(tx store.Reader, agentNo, roomNo, threadNo int64) (id uu
 		WHERE u.state = 'running' AND u.run_no IS NULL AND u.room_agent_no = ? AND u.room_no = ? AND ? IN (0, u.thread_no)
 		AND a.order_mode = 'mcp' ORDER BY u.order_no DESC LIMIT 1`, agentNo, roomNo, threadNo).Scan(&id)
 	return id, store.NoRowIsZero(err)
+}
+
+// selectPendingCards lists the cards of an order's pending questions.
+func selectPendingCards(tx store.Reader, orderID uuid.UUID) ([]room.Item, error) {
+	nos, err := store.Column[int64](tx, `SELECT item_no FROM room_questions WHERE order_id = ? AND `+sqlPendingQuestion, orderID)
+	if err != nil || len(nos) == 0 {
+		return nil, err
+	}
+	return itemsByNo(tx, nos)
 }
