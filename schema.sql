@@ -930,7 +930,8 @@ CREATE TABLE room_orders (
   state          TEXT    NOT NULL CHECK (state IN ('queued', 'running', 'done', 'failed', 'cancelled')),
   hold           TEXT    NOT NULL DEFAULT '' CHECK (hold IN ('', 'paused', 'unconfirmed', 'approval')),
   reason         TEXT    NOT NULL DEFAULT '', -- why it has ended; of a running one, why it is to stop
-  stopped_by     TEXT    NOT NULL DEFAULT '',
+  stopped_by     TEXT    NOT NULL DEFAULT '', -- the name of whoever has paused or cancelled it
+  paused_by_no   INTEGER NOT NULL DEFAULT 0, -- that person, while it is paused
   exit_status    INTEGER NOT NULL DEFAULT 0,
   progress       TEXT    NOT NULL DEFAULT '',
   run_no         INTEGER,                   -- the later order whose run took it along, and whose state it follows

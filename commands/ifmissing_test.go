@@ -13,9 +13,9 @@ import (
 
 // otherVerbs create nothing that has a name. Any verb that is not listed counts as creating.
 var otherVerbs = strings.Fields(`
-accept accept-loss activate adopt allow approve archive backup bundle ca cancel chat check completion count declare-engines delete
+accept accept-loss activate adopt allow approve approvers archive ask backup bundle ca cancel chat check completion count declare-engines delete
 delete-message demo diff disable dismiss doctor dry-run edit edit-message enable end evict exit-codes explain export extract forget
-healthcheck ignore import items leave limit link list ls manifest module move narrow order password pause policy preview prune purge queue recover refresh
+healthcheck ignore import items leave limit link list ls manifest module move narrow order orders password pause policy preview prune purge queue recover refresh
 remove reopen repair replicate requeue reset resolve resources restore resume resync retry review revoke role rollback rooms rotate
 routes run runs say scrub search secret send serve set settle setups show skip start status storage tail take-over test transfer tree
 trends trigger unarchive undo unlink unpair update vacuum verify version versions watch`)

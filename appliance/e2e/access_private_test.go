@@ -110,7 +110,7 @@ func (r *accessRig) privateInOperations() {
 			}
 			args := map[string]any{"room_id": "$plaza", "target_room_id": "$plaza", "reference_id": "$absent", "name": "x",
 				"source_room_id": "$plaza", "role_name": "x", "agent_name": "bob_bot", "user_names": []string{"bob"},
-				"body": "x", "role": "x", "content": "x", "filename": "x", "mxc": "x"}
+				"body": "x", "role": "x", "content": "x", "filename": "x", "mxc": "x", "question": "x"}
 			args[arg] = "$it"
 			maps.DeleteFunc(args, func(k string, _ any) bool { return op.Input.Properties[k] == nil })
 			text, err := json.Marshal(args)

@@ -38,7 +38,7 @@ type OrderHold string
 // The holds.
 const (
 	HoldNone        OrderHold = ""
-	HoldPaused      OrderHold = "paused"      // its requester has replied to it
+	HoldPaused      OrderHold = "paused"      // a user has written something that may take it back
 	HoldUnconfirmed OrderHold = "unconfirmed" // it may repeat another
 	HoldApproval    OrderHold = "approval"    // it continues a run that has left a question open
 )
@@ -98,7 +98,8 @@ type Order struct {
 	Hold       OrderHold
 	Place      int // in its agent's queue, from 1; 0 unless it is queued and not held
 	Reason     OrderReason
-	StoppedBy  string // the name of whoever has cancelled it; "" for a deletion or an edit
+	StoppedBy  string // the name of whoever has paused or cancelled it; "" for a deletion or an edit
+	PausedByNo int64  // that person, while it is paused
 	ExitStatus int    // of a program that has failed; 0: unknown
 	Progress   string // the agent's last word on it
 	Question   string // the code of a question that waits for an answer; "": none

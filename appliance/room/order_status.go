@@ -99,11 +99,11 @@ func (o *Order) Sentence() string {
 func (o *Order) waiting() string {
 	switch {
 	case o.Hold == HoldApproval:
-		return "starts again on this message if question " + o.Question + " is approved."
+		return "starts again from the beginning if question " + o.Question + " is approved."
 	case o.Hold == HoldPaused:
-		return "has not started, because " + o.Requester.Name + " replied."
+		return "has not started, because " + o.StoppedBy + " wrote something after the order."
 	case o.Hold == HoldUnconfirmed:
-		return "has not started, because it already has an order from " + o.Requester.Name + "."
+		return "has not started, because " + o.Requester.Name + " gave it another order just before this one."
 	case o.Place > MaxShownPlace:
 		return fmt.Sprintf("has %d or more orders before this one.", MaxShownPlace)
 	}
@@ -115,6 +115,8 @@ func (o *Order) working() string {
 	switch {
 	case o.Stopping():
 		text = "was asked to stop" + o.cancelledBy() + ", and has not confirmed that yet."
+	case o.Question != "" && o.Edited:
+		text = "waits for the answer to question " + o.Question + ", which is about the text before the edit."
 	case o.Question != "":
 		text = "waits for the answer to question " + o.Question + "."
 	case o.Edited:

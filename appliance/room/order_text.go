@@ -1,6 +1,7 @@
 package room
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -24,20 +25,29 @@ type Directive struct {
 	IsHandOff bool   // it begins with HandOffCommand
 }
 
-// Verb finds the usage whose first word the directive begins with. It returns that word as declared, and the rest of the line.
+// Verb finds the usage that the directive fits. It returns its first word as declared, and the rest of the line.
 func (d Directive) Verb(usages []string) (verb, args string) {
 	word, args := cutWord(d.Text)
 	word = strings.Trim(Unescape(word), "*"+punctuation)
 	for _, usage := range usages {
-		if verb, _ = cutWord(usage); strings.EqualFold(verb, word) {
+		verb, parameters := cutWord(usage)
+		if strings.EqualFold(verb, word) && takes(parameters, len(strings.Fields(args))) {
 			return verb, args
 		}
 	}
 	return "", ""
 }
 
-// ReadDirective finds a message's directive to the member, preferring a hand-off. If there is none, as in a direct chat, it returns
-// the first line and false. The role is as in Addressed.
+// takes reports whether the parameters of a usage allow so many words. One in brackets is optional, and three dots allow more.
+func takes(parameters string, words int) bool {
+	required := len(strings.Fields(optionalParameter.ReplaceAllString(parameters, " ")))
+	return words >= required && (words <= len(strings.Fields(parameters)) || strings.Contains(parameters, "..."))
+}
+
+var optionalParameter = regexp.MustCompile(`\[[^\]]*\]|\.\.\.`)
+
+// ReadDirective finds a message's directive to the member: a hand-off on any line, or else its first line. If that does not begin
+// with the mention, as in a direct chat, it is returned with false. The role is as in Addressed.
 func ReadDirective(body string, m *Member, role string) (d Directive, found bool) {
 	withoutBlocks := codeInMessage.ReplaceAllStringFunc(body, func(code string) string {
 		if strings.Contains(code, "\n") {
@@ -46,16 +56,19 @@ func ReadDirective(body string, m *Member, role string) (d Directive, found bool
 		return code
 	})
 	for line := range strings.Lines(withoutBlocks) {
-		next, isForMember := readDirectiveLine(line, m, role)
-		if isForMember && (!found || next.IsHandOff && !d.IsHandOff) {
-			d, found = next, true
+		if d, found = readDirectiveLine(line, m, role); found && d.IsHandOff {
+			return d, true
 		}
 	}
-	if !found {
-		d.Text, _, _ = strings.Cut(strings.TrimSpace(body), "\n")
+	first, _, _ := strings.Cut(strings.TrimSpace(body), "\n")
+	if d, found = readDirectiveLine(first, m, role); !found {
+		d = Directive{Text: strings.TrimSpace(first)}
 	}
 	return d, found
 }
+
+// WithPlainAt replaces the full-width @ of Chinese and Japanese keyboards.
+func WithPlainAt(text string) string { return strings.ReplaceAll(text, "＠", "@") }
 
 func readDirectiveLine(line string, m *Member, role string) (d Directive, isForMember bool) {
 	d.Text = strings.TrimSpace(line)
@@ -64,6 +77,7 @@ func readDirectiveLine(line string, m *Member, role string) (d Directive, isForM
 	}
 	for {
 		word, rest := cutWord(d.Text)
+		word = WithPlainAt(word)
 		if !strings.HasPrefix(strings.TrimLeft(word, "*"), "@") {
 			return d, isForMember
 		}

@@ -1,6 +1,8 @@
 package room
 
 import (
+	"golang.org/x/text/width"
+
 	"slices"
 	"strings"
 	"unicode"
@@ -13,6 +15,11 @@ import (
 // A command for an order that is missed would be taken for a message. So it may also end in punctuation, follow the mention of whom it
 // means, or have the space that a phone adds after the !.
 func ParseTyped(text string) (name, args string, ok bool) {
+	if after, isFullWidth := strings.CutPrefix(text, "！"); isFullWidth {
+		if name, args, _ = ParseTyped("!" + width.Fold.String(after)); isOrderControl(name) || isAnswer(name) {
+			return name, args, true
+		}
+	}
 	word, rest := cutWord(text)
 	if bare := strings.ToLower(strings.TrimRight(rest, punctuation)); word == "!" && isOrderControl(bare) {
 		return bare, "", true

@@ -92,7 +92,7 @@ The runner therefore refuses to start there, unless you add --trusted.`,
 	f.StringVar(&r.input, "input", "text", "format of the command's stdin: text or json")
 	f.BoolVar(&r.Conversation, "conversation", false, "give the command every reply in its threads, as a model needs")
 	f.Bool("require-mention", false, "treat the command as a script, which is the default")
-	f.StringArrayVar(&r.Verbs, "verb", nil, "an order that the script takes, such as 'deploy VERSION'; other text gets the usage (repeatable)")
+	f.StringArrayVar(&r.Verbs, "verb", nil, "an order that the script takes, such as 'deploy VERSION [HOST]'; other text gets the usage (repeatable)")
 	cmd.MarkFlagsMutuallyExclusive("conversation", "require-mention")
 	cmd.MarkFlagsMutuallyExclusive("conversation", "verb")
 	f.BoolVar(&r.trusted, "trusted", false, "run the command although it could administer the server; never for a model")

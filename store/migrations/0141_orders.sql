@@ -29,6 +29,7 @@ CREATE TABLE room_orders (
   hold           TEXT    NOT NULL DEFAULT '' CHECK (hold IN ('', 'paused', 'unconfirmed', 'approval')),
   reason         TEXT    NOT NULL DEFAULT '',
   stopped_by     TEXT    NOT NULL DEFAULT '',
+  paused_by_no   INTEGER NOT NULL DEFAULT 0,
   exit_status    INTEGER NOT NULL DEFAULT 0,
   progress       TEXT    NOT NULL DEFAULT '',
   run_no         INTEGER,
@@ -78,7 +79,8 @@ UPDATE room_orders AS o SET run_no = (SELECT r.order_no FROM room_orders r WHERE
 FROM room_runs u WHERE u.merged_into IS NOT NULL AND u.item_no = o.item_no AND u.room_agent_no = o.room_agent_no;
 
 -- A reply to a waiting order may have been an objection, which used to be looked for at its start.
-UPDATE room_orders AS o SET hold = 'paused' WHERE state = 'queued' AND requester_kind = 'person' AND EXISTS (SELECT 1 FROM room_items i
+UPDATE room_orders AS o SET hold = 'paused', stopped_by = requester_name, paused_by_no = requester_no
+WHERE state = 'queued' AND requester_kind = 'person' AND EXISTS (SELECT 1 FROM room_items i
   WHERE i.thread_root_no = o.thread_no AND i.item_no > o.item_no AND i.kind = 'message' AND i.sender_kind = 'person' AND i.sender_no = o.requester_no);
 
 DROP TABLE room_stop_hints;

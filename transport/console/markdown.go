@@ -3,6 +3,7 @@ package console
 import (
 	"bufio"
 	"html/template"
+	"regexp"
 	"strings"
 	"sync"
 	"unicode/utf8"
@@ -112,4 +113,11 @@ func fitBlock(n ast.Node, depth int) (elements int, ok bool) {
 
 func asTyped(said string) template.HTML {
 	return template.HTML(`<p class="typed">` + template.HTMLEscapeString(strings.TrimSpace(said)) + "</p>")
+}
+
+var quotedCommand = regexp.MustCompile("`([^`\n]+)`")
+
+// asNotice is asTyped with code spans. A notice names users, so it gets no other markup.
+func asNotice(said string) template.HTML {
+	return template.HTML(quotedCommand.ReplaceAllString(string(asTyped(said)), "<code>$1</code>"))
 }

@@ -145,7 +145,9 @@ func (v *visit) roomLog(r shape.RoomDetail, q shape.MessagesQuery) (roomLog, err
 		}
 		m := roomMessage{Item: item, Initial: strings.ToUpper(strings.TrimSuffix(clip(1, item.Sender.Name), "…")), Text: asTyped(text),
 			Partial: text != item.Body, Own: item.Sender.ID == r.You.PersonID, MayReply: mayReply && thread == ""}
-		if item.Kind == string(room.ItemMessage) && !item.Automatic {
+		if item.Automatic {
+			m.Text = asNotice(text)
+		} else if item.Kind == string(room.ItemMessage) {
 			m.Text = markdown(text)
 		}
 		if m.Revised = n >= len(p.Items); mayWrite {

@@ -68,7 +68,7 @@ func TestAnOrdersLineFollowsItsState(t *testing.T) {
 	if p := r.say("warte", first.ThreadID); len(p.Orders) != 1 || p.Orders[0].Hold != "paused" || !p.Orders[0].MayResume {
 		t.Fatalf("the reply does not report the pause: %+v", p.Orders)
 	}
-	admin.get(r.room+"?thread="+first.ThreadID).shows("paused bot has not started", "Cancel Go on")
+	admin.get(r.room+"?thread="+first.ThreadID).shows("paused bot has not started", "Cancel Go on", "!go").lacks("`")
 	admin.post(order + "/resume").shows("queued bot has this in place 1")
 
 	run := r.poll()

@@ -101,6 +101,9 @@ func (t *Timeline) finish(tx *store.Tx, o *order, state room.OrderState, reason 
 		return err
 	}
 	o.State, o.Reason, o.EndedAt, o.Hold, o.Unreachable = state, reason, tx.Now(), room.HoldNone, false
+	if reason != room.ReasonStopped { // it may name whoever had paused the order
+		o.StoppedBy = ""
+	}
 	if state == room.OrderDone {
 		o.Progress = ""
 	}

@@ -1,7 +1,6 @@
 package timeline
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -27,8 +26,8 @@ type request struct {
 
 func newRequest(it room.Item, c chain, roles map[int64]string) request {
 	r := request{Item: it, threadNo: rootOf(it).no, hasFiles: it.Attachments != nil, chain: c, roles: roles}
-	if strings.Contains(it.Body, "@") {
-		r.mentions = room.ReadMentions(room.OwnWords(it.Body))
+	if body := room.WithPlainAt(it.Body); strings.Contains(body, "@") {
+		r.mentions = room.ReadMentions(room.OwnWords(body))
 	}
 	return r
 }
@@ -41,7 +40,7 @@ func (r *request) calls(cast *room.Cast, m *room.Member) bool {
 	return room.Addressed(room.ChannelPublic, r.mentions, m, role) || r.mentions.Calls(m, role) && named(cast, m.Agent.Name+".") == nil
 }
 
-// turnsToAnyAgent reports whether a line of the request begins with the mention of a member.
+// turnsToAnyAgent reports whether the request begins with the mention of a member.
 func (r *request) turnsToAnyAgent(cast *room.Cast) bool {
 	return !r.mentions.Nobody() && slices.ContainsFunc(cast.Members, func(m room.Member) bool {
 		if !r.calls(cast, &m) {
@@ -57,6 +56,7 @@ type verdict struct {
 	isOrder   bool
 	isHandOff bool
 	hold      room.OrderHold
+	requester string // the name of whoever is to confirm it
 	refused   bool   // by the agent's policy
 	notice    string // why it is no order
 }
@@ -91,7 +91,7 @@ func (s *scene) judge(tx store.Reader, m *room.Member, r *request) (v verdict, e
 	if err != nil || v.notice != "" {
 		return v, err
 	}
-	v.isOrder = true
+	v.isOrder, v.requester = true, r.chain.requester().Name
 	v.hold, err = s.holdFor(tx, a, r, inOrdersThread)
 	return v, err
 }
@@ -214,11 +214,19 @@ func (s *scene) newOrder(agentNo int64, r *request, v verdict) order {
 	return o
 }
 
-// verdictNotices are the answers to a request that is no order.
+// confirmationNotice repeats a status line, which notifies nobody, because the order does not run until its requester has read it.
+func confirmationNotice(agentName, requester string) reply {
+	o := room.Order{AgentName: agentName, Requester: room.Actor{Name: requester}, State: room.OrderQueued, Hold: room.HoldUnconfirmed}
+	return reply{body: o.Sentence() + " " + o.NextStep(), short: "need a confirmation"}
+}
+
+// verdictNotices are the answers to a request that is no order, or one that must be confirmed.
 func (s *scene) verdictNotices(verdicts map[int64]verdict) (notices []reply) {
 	for i := range s.cast.Members {
 		m := &s.cast.Members[i]
 		switch v := verdicts[m.Agent.No]; {
+		case v.hold != room.HoldNone && s.stopped[m.Agent.No] == "":
+			notices = append(notices, confirmationNotice(m.Agent.Name, v.requester))
 		case v.notice == "":
 		case v.refused:
 			notices = append(notices, reply{as: m, body: v.notice, short: "may not be directed by " + s.actor.Name})
@@ -227,41 +235,6 @@ func (s *scene) verdictNotices(verdicts map[int64]verdict) (notices []reply) {
 		}
 	}
 	return notices
-}
-
-// replyToScripts applies a user's reply to the open orders of scripts in its thread. A script cannot read it, and it may say anything,
-// so its sender's waiting order is paused. The sender learns how things stand, in place of the verdict's notice.
-func (t *Timeline) replyToScripts(tx *store.Tx, s *scene, verdicts map[int64]verdict, relay Relay) error {
-	isScript := func(m room.Member) bool { return m.Agent.Mode == room.ModeScript }
-	if s.root.no == 0 || s.actor.Kind != room.KindPerson || !slices.ContainsFunc(s.cast.Members, isScript) {
-		return nil
-	}
-	open, err := selectOpenOrders(tx, s.cast.Room.No, 0, s.root.no)
-	for i := 0; i < len(open) && err == nil; i++ {
-		o := &open[i]
-		m := memberOf(s.cast, o.AgentNo)
-		if m == nil || !isScript(*m) || o.Stopping() {
-			continue
-		}
-		v := verdicts[o.AgentNo]
-		notice := fmt.Sprintf("%s does not read replies, and its order is still %s. %s", o.AgentName, o.State, o.NextStep())
-		switch {
-		case o.State == room.OrderQueued && o.Hold == room.HoldNone && o.RequestedBy(s.actor):
-			o.Hold = room.HoldPaused
-			s.orders = append(s.orders, *o)
-			notice, err = o.Sentence()+" "+o.NextStep(), t.saveMoved(tx, o)
-		case relay.ignores(s, m) || v.refused:
-			continue
-		case v.notice == "":
-			var known bool
-			if known, err = hasNotice(tx, o.ThreadNo, o.ItemNo, notice); known {
-				notice = ""
-			}
-		}
-		v.notice = cmp.Or(notice, v.notice)
-		verdicts[o.AgentNo] = v
-	}
-	return err
 }
 
 // requestOf is the request of a new draft.

@@ -71,7 +71,7 @@ func (t *Timeline) adopt(tx *store.Tx, mention queuedMention) error {
 	}
 	replied, err := hasRequesterReplied(tx, &o)
 	if replied && o.Mode == room.ModeScript {
-		o.Hold = room.HoldPaused
+		o.Hold, o.StoppedBy, o.PausedByNo = room.HoldPaused, o.Requester.Name, o.Requester.No
 	}
 	if err != nil {
 		return err

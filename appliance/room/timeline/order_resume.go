@@ -68,7 +68,7 @@ func (t *Timeline) resume(tx *store.Tx, s *scene, o *order) ([]reply, error) {
 	case !mayResume(s.cast, s.actor, &o.Order):
 		return nil, fault.New(fault.Forbidden, "only %s can let this order go on", o.Requester.Name)
 	}
-	o.Hold = room.HoldNone
+	o.Hold, o.StoppedBy, o.PausedByNo = room.HoldNone, "", 0
 	if !s.writtenAt.IsZero() { // it must wait for the rest of the channel's backlog too
 		o.writtenAt = s.writtenAt
 	}
@@ -95,6 +95,9 @@ func (t *Timeline) repeat(tx *store.Tx, s *scene, old *order, d Delay) ([]reply,
 	r.ThreadNo = s.root.no // it is asked for in the thread, and so is no message sent twice
 	hold, err := s.holdFor(tx, &m.Agent, &r, true)
 	body := fmt.Sprintf("%s asks %s again.", s.actor.Name, old.AgentName)
+	if hold != room.HoldNone {
+		body += " " + confirmationNotice(old.AgentName, s.actor.Name).body
+	}
 	return []reply{{body: body, delivers: []order{s.newOrder(old.AgentNo, &r, verdict{hold: hold})}}}, err
 }
 

@@ -18,7 +18,7 @@ const (
 		(SELECT coalesce(min(code), '') FROM room_questions WHERE order_id = u.id AND ` + sqlPendingQuestion + `),
 		u.is_edited, u.is_unreachable, u.may_continue, u.is_hand_off, u.created_at, u.started_at, u.ended_at, u.written_at, u.stopped_at,
 		` + sqlAskedAt + `, iif(u.item_no = u.message_no, m.sender_kind, 'person'), u.floor <> a.floor, r.archived_at IS NOT NULL,
-		r.channel_type = 'direct', u.host, u.sequence, u.is_returned, u.has_reply FROM room_orders u`
+		r.channel_type = 'direct', u.host, u.sequence, u.is_returned, u.has_reply, u.paused_by_no FROM room_orders u`
 	orderJoins = ` CROSS JOIN room_agents a ON a.room_agent_no = u.room_agent_no CROSS JOIN rooms r ON r.room_no = u.room_no
 		CROSS JOIN room_items m ON m.item_no = u.message_no CROSS JOIN room_items t ON t.item_no = u.thread_no
 		LEFT JOIN people p ON u.requester_kind = 'person' AND p.person_no = u.requester_no `
@@ -39,7 +39,7 @@ func scanOrder(row *store.Row) (o order, err error) {
 		&o.AgentNo, &o.AgentID, &o.AgentName, &o.Mode, &o.RoomNo, &o.MessageNo, &o.ThreadNo, &o.MessageID, &o.ThreadID, &o.ItemNo,
 		&o.State, &o.Hold, &o.Reason, &o.StoppedBy, &o.ExitStatus, &o.Progress, &o.runNo, &o.Question,
 		&o.Edited, &o.Unreachable, &o.MayContinue, &o.isHandOff, &o.CreatedAt, &o.StartedAt, &o.EndedAt, &o.writtenAt, &o.stoppedAt,
-		&o.askedAt, &o.sentBy, &o.restored, &o.archived, &o.direct, &o.host, &o.sequence, &o.isReturned, &o.Replied)
+		&o.askedAt, &o.sentBy, &o.restored, &o.archived, &o.direct, &o.host, &o.sequence, &o.isReturned, &o.Replied, &o.PausedByNo)
 	o.ParentID, o.Merged = parentID.UUID, o.runNo != o.No
 	by.ID, _ = uuid.Parse(requesterID) // the platform has none
 	return o, err
@@ -63,8 +63,8 @@ func insertOrder(tx *store.Tx, o *order) (int64, error) {
 func updateOrder(tx *store.Tx, o *order) error {
 	_, err := tx.Exec(`UPDATE room_orders SET state = ?2, hold = ?3, reason = ?4, stopped_by = ?5, exit_status = ?6, progress = ?7,
 		is_edited = ?8, is_unreachable = ?9, may_continue = ?10, started_at = ?11, ended_at = ?12, written_at = ?13, stopped_at = ?14,
-		has_reply = ?15 WHERE order_no = ?1 OR run_no = ?1`, o.No, o.State, o.Hold, o.Reason, o.StoppedBy, o.ExitStatus, o.Progress,
-		o.Edited, o.Unreachable, o.MayContinue, o.StartedAt, o.EndedAt, o.writtenAt, o.stoppedAt, o.Replied)
+		has_reply = ?15, paused_by_no = ?16 WHERE order_no = ?1 OR run_no = ?1`, o.No, o.State, o.Hold, o.Reason, o.StoppedBy, o.ExitStatus, o.Progress,
+		o.Edited, o.Unreachable, o.MayContinue, o.StartedAt, o.EndedAt, o.writtenAt, o.stoppedAt, o.Replied, o.PausedByNo)
 	return err
 }
 
@@ -141,13 +141,13 @@ func hasOtherOrderInThread(tx store.Reader, threadNo, agentNo, messageNo, before
 	return has, err
 }
 
-// hadOpenOrder reports whether a person had an order to the agent that was open at a time, or is now. A text other than "" counts
-// only the orders that began a thread with it.
+// hadOpenOrder reports whether a person had an order to the agent that was open at a time, or is now. One that they have never
+// confirmed does not count. A text other than "" counts only the orders that began a thread with it.
 func hadOpenOrder(tx store.Reader, agentNo, personNo int64, at time.Time, text string) (had bool, err error) {
 	const candidates = `SELECT 1 FROM room_orders u INDEXED BY room_orders_by_requester CROSS JOIN room_items m ON m.item_no = u.message_no
 		WHERE u.room_agent_no = ?1 AND u.requester_kind = 'person' AND u.requester_no = ?2
 		AND (?4 = '' OR m.body = ?4 AND m.thread_root_no IS NULL AND m.attachments IS NULL)`
-	err = tx.QueryRow(`SELECT EXISTS (`+candidates+` AND u.ended_at IS NULL AND u.reason = '')
+	err = tx.QueryRow(`SELECT EXISTS (`+candidates+` AND u.ended_at IS NULL AND u.reason = '' AND u.hold <> 'unconfirmed')
 		OR EXISTS (`+candidates+` AND u.ended_at > ?3 AND u.state <> 'cancelled')`, agentNo, personNo, at, text).Scan(&had)
 	return had, err
 }

@@ -76,10 +76,17 @@ func TestTransitionsOfAnOrder(t *testing.T) {
 		"new runner":        func(r *runRig, _ timeline.Posted) { r.poll(room.RunPoll{Starting: true}) },
 		"reply":             reply("@bot hmm wait, CI is red"),
 		"colleague's reply": func(r *runRig, p timeline.Posted) { r.replyTo(p, r.ben, "stop") },
-		"!stopp":            reply("!stopp"),
-		"!go":               reply("!go"),
-		"colleague's !go":   func(r *runRig, p timeline.Posted) { r.replyTo(p, r.ben, "!go") },
-		"!stop":             reply("!stop"),
+		"chat outside the thread": func(r *runRig, _ timeline.Posted) {
+			r.post(timeline.Draft{Actor: r.ann, RoomID: r.in.ID, Body: "やっぱりやめて", Via: room.ViaConsole})
+		},
+		"colleague's chat outside": func(r *runRig, _ timeline.Posted) {
+			r.post(timeline.Draft{Actor: r.ben, RoomID: r.in.ID, Body: "lunch?", Via: room.ViaConsole})
+		},
+		"program's post outside": func(r *runRig, _ timeline.Posted) { r.say(r.in, r.ann, "deploy requested") },
+		"!stopp":                 reply("!stopp"),
+		"!go":                    reply("!go"),
+		"colleague's !go":        func(r *runRig, p timeline.Posted) { r.replyTo(p, r.ben, "!go") },
+		"!stop":                  reply("!stop"),
 		"cancel": func(r *runRig, p timeline.Posted) {
 			testkit.NoError(r.t, r.log.CancelOrder(ctx, r.ben, r.in.No, p.Orders[0].ID))
 		},
@@ -106,7 +113,7 @@ func TestTransitionsOfAnOrder(t *testing.T) {
 		path  []string
 		next  map[string]string
 	}{
-		{queued, nil, map[string]string{"poll": running, "reply": paused, "!stopp": paused, "!stop": cancelled, "cancel": cancelled, "delete": cancelled,
+		{queued, nil, map[string]string{"poll": running, "reply": paused, "colleague's reply": paused, "chat outside the thread": paused, "!stopp": paused, "!stop": cancelled, "cancel": cancelled, "delete": cancelled,
 			"edit mention out": cancelled, "a day, then poll": failed, "restore, then poll": failed, "requester removed": cancelled}},
 		{paused, []string{"reply"}, held},
 		{unconfirmed, nil, held},
@@ -154,7 +161,7 @@ func TestNoReplyStartsAScriptAndEachPausesAWaitingOrder(t *testing.T) {
 	r := newScriptRig(t)
 	for _, body := range replies {
 		p := r.say(r.in, r.ann, "@bot deploy 2.4")
-		r.answered(r.replyTo(p, r.ann, body), "bot has not started, because Ann replied. Reply `!go` to go on")
+		r.answered(r.replyTo(p, r.ann, body), "bot has not started, because Ann wrote something after the order. Reply `!go` to go on")
 		r.next("")
 		r.answered(r.replyTo(p, r.ann, "!go"), "Ann lets bot go on.")
 		run := r.next("@bot deploy 2.4")
@@ -225,12 +232,14 @@ func TestASecondOrderOfOnePersonMustBeConfirmed(t *testing.T) {
 	run := r.ask(r.ann, "@bot deploy 2.4")
 	writtenMeanwhile := timeline.Relay{Delay: timeline.Delay{WrittenAt: r.clock.Now()}}
 	second := r.say(r.in, r.ann, "@bot hmm wait, CI is red")
+	r.answered(second, "Reply `!go` to run this one too")
 	r.label(r.say(r.in, r.ben, "@bot deploy 2.5"), "Queued")
 	r.clock.Advance(time.Second)
 	r.post(r.replyOf(run))
 	r.post(r.replyOf(r.next("@bot deploy 2.5")))
 	r.next("")
-	r.answered(r.replyTo(second, r.ann, "yes"), "Reply `!go` to run this one too")
+	r.post(r.replyOf(r.ask(r.ann, "@bot an order that nobody confirmed holds up no other")))
+	r.answered(r.replyTo(second, r.ann, "@bot yes"), "Reply `!go` to run this one too")
 	if err := r.log.ResumeOrder(ctx, r.ben, r.in.No, second.Orders[0].ID); !fault.Is(err, fault.Forbidden) {
 		t.Fatalf("Ben confirms: %v", err)
 	}
@@ -240,15 +249,20 @@ func TestASecondOrderOfOnePersonMustBeConfirmed(t *testing.T) {
 }
 
 func TestAScriptTakesOnlyItsVerbs(t *testing.T) {
-	r := newScriptRig(t, "deploy VERSION", "status")
+	r := newScriptRig(t, "deploy VERSION [HOST]", "status", "say TEXT...")
 	direct := r.room(room.ChannelDirect, r.ann, r.bot)
 	for _, c := range []struct {
 		in               room.Ref
 		body, verb, args string
 	}{
 		{r.in, "@bot deploy 2.4", "deploy", "2.4"},
-		{r.in, "**@bot**: Deploy  `a b` root@web", "deploy", "`a b` root@web"},
-		{r.in, "CI is green.\n@bot status?\nthanks", "status", ""},
+		{r.in, "**@bot**: Deploy  `a` root@web", "deploy", "`a` root@web"},
+		{r.in, "@bot status?\nthanks", "status", ""},
+		{r.in, "＠bot　say　a b c", "say", "a b c"},
+		{r.in, "@bot status war gestern rot, weiß jemand warum?", "", ""},
+		{r.in, "@bot deploy", "", ""},
+		{r.in, "@bot deploy 2.4 failed yesterday", "", ""},
+		{r.in, "Tomorrow, just type:\n@bot deploy 2.4", "", ""},
 		{direct, "deploy 2.4", "deploy", "2.4"},
 		{r.in, "@bot danke!", "", ""},
 		{r.in, "@bot deployment failed", "", ""},
@@ -259,7 +273,7 @@ func TestAScriptTakesOnlyItsVerbs(t *testing.T) {
 	} {
 		p := r.say(c.in, r.ann, c.body)
 		if c.verb == "" {
-			r.answered(p, "bot did not run. It takes:\n\n- `@bot deploy VERSION`\n- `@bot status`")
+			r.answered(p, "bot did not run. It takes:\n\n- `@bot deploy VERSION [HOST]`\n- `@bot status`")
 			r.next("")
 			continue
 		}
@@ -366,4 +380,31 @@ func TestTheReplyToADeletedMessageIsDiscarded(t *testing.T) {
 	if progress := r.order(run.ID).Progress; strings.Contains(r.post(d).Item.Body+progress, "hunter22") {
 		t.Fatal("the deleted text is shown")
 	}
+}
+
+func TestWhoMayGoOnAfterAPause(t *testing.T) {
+	r := newScriptRig(t)
+	p := r.say(r.in, r.ann, "@bot deploy 2.4")
+	r.answered(r.replyTo(p, r.ben, "NO, the database is migrating"), "because Ben wrote")
+	r.answered(r.replyTo(p, r.ben, "！ｇｏ"), "Ben lets bot go on")
+	r.replyTo(p, r.ben, "wait")
+	r.answered(r.replyTo(p, r.ann, "espera"), "because Ann wrote")
+	r.answered(r.replyTo(p, r.ben, "!go"), "only Ann can")
+	r.replyTo(p, r.ann, "!go")
+	r.policy(r.bot, room.OwnerOnly())
+	r.replyTo(p, r.ben, "no")
+	r.label(p, "Queued")
+}
+
+func TestACorrectionOutsideTheThreadHoldsBothOrders(t *testing.T) {
+	r := newScriptRig(t)
+	fromChat := func(body string) timeline.Posted {
+		return r.post(timeline.Draft{Actor: r.ann, RoomID: r.in.ID, Body: body, Relay: timeline.Relay{Delay: timeline.Delay{WrittenAt: r.clock.Now()}}})
+	}
+	mistake, correction := fromChat("@bot deploy 4.2"), fromChat("@bot deploy 4.3")
+	r.next("")
+	r.label(mistake, "Paused")
+	r.notices(1, "Reply `!go` to go on")
+	r.replyTo(correction, r.ann, "!go")
+	r.next("@bot deploy 4.3")
 }

@@ -136,7 +136,8 @@ func (t *Timeline) storeMessage(tx *store.Tx, s *scene, d Draft, out *Posted) (a
 		return nil, err
 	}
 	a, ignored := d.Relay.restrict(s, s.address(&r, verdicts), verdicts)
-	if err := t.replyToScripts(tx, s, verdicts, d.Relay); err != nil {
+	elsewhere, err := t.pauseScripts(tx, s, verdicts, d)
+	if err != nil {
 		return nil, err
 	}
 	withheld, err := t.withhold(tx, s, d.Relay.Delay, a.Addressed, out.held)
@@ -161,6 +162,9 @@ func (t *Timeline) storeMessage(tx *store.Tx, s *scene, d Draft, out *Posted) (a
 	}
 	notices := slices.Concat(paused, withheld, s.verdictNotices(verdicts), refusals(s.cast, a.Refused, s.actor))
 	if out.Answers, err = t.answer(tx, s, rootOf(out.Item), notices); err != nil {
+		return nil, err
+	}
+	if err := t.postInThreads(tx, s.cast.Room.No, elsewhere); err != nil {
 		return nil, err
 	}
 	if err := t.noteReply(tx, s); err != nil {

@@ -75,7 +75,7 @@ func (t *Timeline) continueIfAsking(tx *store.Tx, o *order, state room.OrderStat
 	if err := next.inherit(tx, *o); err != nil {
 		return err
 	}
-	text := o.AgentName + " starts again on this message"
+	text := o.AgentName + " starts again from the beginning"
 	if o.Question != "" {
 		next.Hold, text = room.HoldApproval, text+" if question "+o.Question+" is approved."
 	} else if approval, err := selectApproval(tx, o.ID); err != nil || approval == "" || !wasInterrupted {

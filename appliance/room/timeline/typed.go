@@ -146,18 +146,19 @@ func (t *Timeline) plan(ctx context.Context, d Draft, s *scene, name, args strin
 	case "set-alias":
 		text, err = t.setAlias(ctx, d, s, args)
 	default:
-		return t.planUnknown(name, d.Relay), nil
+		return t.planUnknown(name, d), nil
 	}
 	return func(*store.Tx, *scene) (outcome, error) { return saying(text), nil }, err
 }
 
 // planUnknown also takes the text as a reply to the thread's scripts, since it may be a mistyped stop.
-func (t *Timeline) planUnknown(name string, relay Relay) decision {
+func (t *Timeline) planUnknown(name string, d Draft) decision {
 	return func(tx *store.Tx, s *scene) (outcome, error) {
 		o := saying(fmt.Sprintf("There is no command !%s. Type !help for those there are.", shorten(name)))
 		verdicts := map[int64]verdict{}
-		err := t.replyToScripts(tx, s, verdicts, relay)
+		elsewhere, err := t.pauseScripts(tx, s, verdicts, d)
 		o.replies = append(o.replies, s.verdictNotices(verdicts)...)
+		o.elsewhere = elsewhere
 		return o, err
 	}
 }
