@@ -27,8 +27,8 @@ func TestApprovalPermitsOneAction(t *testing.T) {
 	r.gets(q, "first", "pending")
 	r.olga.get(r.room).shows("Push?", "Question "+q.Code, "Approve", "Reject")
 	r.olga.post(q.path + "/approve").shows("approved by Olga")
-	r.olga.post(q.path + "/reject").lacks("rejected")
 	r.gets(q, "first", "approved")
+	r.olga.post(q.path + "/reject").lacks("rejected")
 	r.gets(q, "first", "approved")
 	r.gets(q, "second", "used")
 	r.gets(q, "", "used")
@@ -38,7 +38,7 @@ func TestApprovalPermitsOneAction(t *testing.T) {
 	r.types(r.olga, "!reject "+other.Code+" not on a Friday")
 	r.types(r.olga, "!approve "+other.Code)
 	r.gets(other, "", "rejected")
-	r.has(2, `audit_log WHERE action = 'question.asked' AND metadata ->> 'question' = 'Push?'`)
+	r.has(3, `audit_log WHERE action = 'question.asked' AND metadata ->> 'asked_by' = 'bot'`)
 	r.has(1, `audit_log WHERE action = 'question.approved' AND metadata ->> 'decided_by' = 'Olga' AND target_id = '`+q.ID+`'`)
 	r.has(1, `audit_log WHERE action = 'question.rejected' AND user_id = '`+r.userID("Olga")+`'`)
 }
@@ -297,7 +297,6 @@ func TestQuestionIsAnsweredFromAChat(t *testing.T) {
 	r.gets(q, "", "pending")
 
 	takenBack := r.ask(started.as, "Deploy to production?")
-	r.disconnect()
 	r.s.Stop()
 	post(olga, "!approve "+takenBack.Code)
 	post(olga, "!reject "+takenBack.Code)
