@@ -904,6 +904,7 @@ CREATE TABLE room_questions (
   epoch         TEXT    NOT NULL,           -- of the database; differs after a restore
   expires_at    INTEGER NOT NULL,
   state         TEXT    NOT NULL CHECK (state IN ('pending', 'approved', 'used', 'rejected', 'expired', 'withdrawn')),
+  decider_no    INTEGER NOT NULL DEFAULT 0,
   decider_name  TEXT    NOT NULL DEFAULT '',
   outcome       TEXT    NOT NULL DEFAULT '',
   used_by       TEXT    NOT NULL DEFAULT '', -- transaction id of the call that collected the approval

@@ -88,11 +88,6 @@ func (r *mentionRig) idOf(body string) string {
 	return strings.Join([]string{hex[:8], hex[8:12], hex[12:16], hex[16:20], hex[20:]}, "-")
 }
 
-func (r *mentionRig) posts() {
-	r.t.Helper()
-	r.call(r.host, "post_message", object{"room_id": r.plaza, "body": "done"})
-}
-
 func (r *mentionRig) repliesTo(body string) {
 	r.t.Helper()
 	r.call(r.host, "post_message", object{"room_id": r.plaza, "body": "done", "thread_id": r.idOf(body)})

@@ -19,13 +19,13 @@ const (
 	maxVerbBytes = 200
 )
 
-// Directive is a line that begins by turning to an agent, as in "@deployer deploy 2.4".
+// Directive is a text that begins by turning to an agent, as in "@deployer deploy 2.4".
 type Directive struct {
 	Text      string // after the mentions
 	IsHandOff bool   // it begins with HandOffCommand
 }
 
-// Verb finds the usage that the directive fits. It returns its first word as declared, and the rest of the line.
+// Verb finds the usage that the directive fits. It returns its first word as declared, and the rest of the text.
 func (d Directive) Verb(usages []string) (verb, args string) {
 	word, args := cutWord(d.Text)
 	word = strings.Trim(Unescape(word), "*"+punctuation)
@@ -46,7 +46,7 @@ func takes(parameters string, words int) bool {
 
 var optionalParameter = regexp.MustCompile(`\[[^\]]*\]|\.\.\.`)
 
-// ReadDirective finds a message's directive to the member: a hand-off on any line, or else its first line. If that does not begin
+// ReadDirective finds a message's directive to the member: a hand-off on any line, or else the whole text. If that does not begin
 // with the mention, as in a direct chat, it is returned with false. The role is as in Addressed.
 func ReadDirective(body string, m *Member, role string) (d Directive, found bool) {
 	withoutBlocks := codeInMessage.ReplaceAllStringFunc(body, func(code string) string {
@@ -56,13 +56,12 @@ func ReadDirective(body string, m *Member, role string) (d Directive, found bool
 		return code
 	})
 	for line := range strings.Lines(withoutBlocks) {
-		if d, found = readDirectiveLine(line, m, role); found && d.IsHandOff {
+		if d, found = readOpening(line, m, role); found && d.IsHandOff {
 			return d, true
 		}
 	}
-	first, _, _ := strings.Cut(strings.TrimSpace(body), "\n")
-	if d, found = readDirectiveLine(first, m, role); !found {
-		d = Directive{Text: strings.TrimSpace(first)}
+	if d, found = readOpening(body, m, role); !found {
+		d = Directive{Text: strings.TrimSpace(body)}
 	}
 	return d, found
 }
@@ -70,9 +69,9 @@ func ReadDirective(body string, m *Member, role string) (d Directive, found bool
 // WithPlainAt replaces the full-width @ of Chinese and Japanese keyboards.
 func WithPlainAt(text string) string { return strings.ReplaceAll(text, "＠", "@") }
 
-func readDirectiveLine(line string, m *Member, role string) (d Directive, isForMember bool) {
-	d.Text = strings.TrimSpace(line)
-	if word, rest := cutWord(line); strings.EqualFold(word, HandOffCommand) {
+func readOpening(text string, m *Member, role string) (d Directive, isForMember bool) {
+	d.Text = strings.TrimSpace(text)
+	if word, rest := cutWord(text); strings.EqualFold(word, HandOffCommand) {
 		d = Directive{Text: rest, IsHandOff: true}
 	}
 	for {

@@ -12,7 +12,7 @@ func FuzzReadDirective(f *testing.F) {
 	bot := &Member{Agent: Agent{Name: "bot"}}
 	f.Fuzz(func(t *testing.T, body string) {
 		d, found := ReadDirective(body, bot, "")
-		if strings.Contains(d.Text, "\n") || d.IsHandOff && !found || found && !strings.ContainsAny(body, "@＠") {
+		if d.IsHandOff && !found || found && !strings.ContainsAny(body, "@＠") {
 			t.Fatalf("%q is read as %+v, %t", body, d, found)
 		}
 		if verb, args := d.Verb([]string{"deploy VERSION"}); verb != "deploy" && verb+args != "" || !strings.HasSuffix(d.Text, args) {

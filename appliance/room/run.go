@@ -58,7 +58,7 @@ type RunInput struct {
 
 	Requester  RunRequester `json:"requester"`
 	Verb       string       `json:"verb"`        // as the script has declared it; "" if it has no verbs
-	Args       string       `json:"args"`        // the rest of the line that addresses a script
+	Args       string       `json:"args"`        // the rest of the text that addresses a script
 	QuestionID string       `json:"question_id"` // of the approval that the run was started again for; "" if none
 
 	MessageIDs       []uuid.UUID  `json:"message_ids"`

@@ -299,10 +299,10 @@ func TestQuestionIsAnsweredFromAChat(t *testing.T) {
 	takenBack := r.ask(started.as, "Deploy to production?")
 	r.s.Stop()
 	post(olga, "!approve "+takenBack.Code)
-	post(olga, "!reject "+takenBack.Code)
+	post(olga, "no wait, do NOT deploy")
 	r.s.Restart()
-	hears("That changed nothing. Question " + takenBack.Code)
-	r.gets(takenBack, "", "rejected")
+	r.roomSays("do NOT deploy")
+	r.gets(takenBack, "", "pending")
 
 	post(olga, approve)
 	hears("approved by")
@@ -310,6 +310,9 @@ func TestQuestionIsAnsweredFromAChat(t *testing.T) {
 	post(olga, "!reject "+q.Code)
 	hears("Question " + q.Code + " of bot: rejected")
 	r.gets(q, "", "rejected")
+
+	slack.React(channel, hears("Deploy to production?").ID, olga, "octagonal_sign")
+	hears("was asked to stop by Olga")
 }
 
 func TestDeletingAnOrderErasesItsOpenQuestion(t *testing.T) {
@@ -319,9 +322,37 @@ func TestDeletingAnOrderErasesItsOpenQuestion(t *testing.T) {
 	r.say("@bot deploy PLUGH", "")
 	started, _ := r.poll(room.RunPoll{})
 	r.ask(started.as, "Deploy PLUGH?")
+	r.olga.post(r.ask(started.as, "Really PLUGH?").path + "/reject")
 	var open []shape.Order
 	r.s.Do("GET", r.room+"/orders", nil, 200, &open)
 	r.s.Do("DELETE", "/room-messages/"+open[0].MessageID, nil, 200, nil)
 	r.has(0, `room_items WHERE body LIKE '%PLUGH%'`)
 	r.has(0, `audit_log WHERE metadata LIKE '%PLUGH%'`)
+}
+
+func TestAnApproverStopsWhatTheyApproved(t *testing.T) {
+	t.Parallel()
+	r := newQuestionRig(t)
+	r.poll(room.RunPoll{Starting: true})
+	r.say("@bot deploy", "")
+	started, _ := r.poll(room.RunPoll{})
+	q := r.ask(started.as, "Deploy?")
+	r.olga.get(r.room + "/orders").shows("waits for the answer")
+	r.types(r.olga, "!approve "+q.Code)
+	r.gets(q, "", "approved")
+	r.types(r.olga, "!stop")
+	r.has(1, `room_orders WHERE reason = 'stopped' AND stopped_by = 'Olga'`)
+}
+
+func TestALeaversQuestionCannotBeApproved(t *testing.T) {
+	t.Parallel()
+	r := newQuestionRig(t)
+	r.poll(room.RunPoll{Starting: true})
+	r.types(r.user("Yuki", "", "operator", true), "@bot deploy")
+	started, _ := r.poll(room.RunPoll{})
+	q := r.ask(started.as, "Deploy?")
+	r.has(1, "room_items WHERE body LIKE '%It works for `Yuki`%'")
+	r.s.Do("POST", "/people/"+r.userID("Yuki")+"/disable", nil, 200, nil)
+	r.types(r.olga, "!approve "+q.Code)
+	r.has(1, `room_questions WHERE state = 'withdrawn'`)
 }

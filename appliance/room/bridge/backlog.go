@@ -55,24 +55,21 @@ func settle(events []chat.Event) []chat.Event {
 			settled = append(settled, e)
 		}
 	}
-	return approvalsLast(settled)
+	return markFollowed(settled)
 }
 
-// approvalsLast moves each approval that a rejection follows to the end of its batch, or an agent could act on one that was taken back long ago.
-func approvalsLast(events []chat.Event) []chat.Event {
-	is := func(e chat.Event, command string) bool {
-		name, _, _ := room.ParseTyped(e.Text)
-		return e.Kind == chat.Posted && name == command
-	}
-	var ordered, approvals []chat.Event
-	for i, e := range events {
-		if is(e, room.CommandApprove) && slices.ContainsFunc(events[i:], func(e chat.Event) bool { return is(e, room.CommandReject) }) {
-			approvals = append(approvals, e)
+// markFollowed marks the approvals after which their batch goes on. What follows may take them back, in any words, and an agent
+// acts on an approval at once.
+func markFollowed(events []chat.Event) []chat.Event {
+	goesOn := false
+	for i, e := range slices.Backward(events) {
+		if name, _, _ := room.ParseTyped(e.Text); e.Kind == chat.Posted && name == room.CommandApprove {
+			events[i].IsFollowed = goesOn
 		} else {
-			ordered = append(ordered, e)
+			goesOn = true
 		}
 	}
-	return append(ordered, approvals...)
+	return events
 }
 
 // replaces reports whether an edit is newer than one that was delivered before it. Slack dates edits only to the second.
@@ -131,7 +128,7 @@ func (c *connection) handleStopsEarly(ctx context.Context, channelID string, eve
 	return nil
 }
 
-// applyReactionsEarly lets a batch's reactions overtake its downloads, and its approvals.
+// applyReactionsEarly lets a batch's reactions overtake its downloads.
 func (c *connection) applyReactionsEarly(ctx context.Context, channelID string, events []chat.Event) error {
 	for i, e := range events {
 		if i == 0 || e.Kind != chat.StopReaction {
@@ -155,7 +152,8 @@ func (c *connection) applyReactionsEarly(ctx context.Context, channelID string, 
 func lastCorrection(events []chat.Event) (last int) {
 	threads, senders := map[string]bool{}, map[string]bool{}
 	for i, e := range events {
-		if e.Kind == chat.StopReaction && len(threads) > 0 || e.Kind == chat.Posted && (threads[e.ThreadID] || senders[e.Sender.ID]) {
+		isStop := e.Kind == chat.StopReaction || e.Kind == chat.Posted && mayBeStop(e)
+		if isStop && len(threads) > 0 || e.Kind == chat.Posted && (threads[e.ThreadID] || senders[e.Sender.ID]) {
 			last = i
 		}
 		if e.Kind == chat.Posted || e.Kind == chat.Edited {

@@ -61,12 +61,12 @@ func (a *arrival) readReaction(tx store.Reader) (o room.Order, counts bool, err 
 	return o, o.No != 0 || a.known.id != "", err
 }
 
-// reactedOrder finds the order of a status, or the last one of a message or a notice. It is zero if there is none.
+// reactedOrder finds the order of a status, or the last one of a message, or else of its thread. It is zero if there is none.
 func (a *arrival) reactedOrder(tx store.Reader) (room.Order, error) {
 	id := cmp.Or(a.known.orderID, a.Key)
 	var err error
 	if a.known.itemNo != 0 {
-		id, err = selectLastOrderOf(tx, a.known.itemNo)
+		id, err = selectLastOrderOf(tx, a.known.itemNo, a.known.threadNo)
 	}
 	if err != nil || id == uuid.Nil {
 		return room.Order{}, err
@@ -90,10 +90,13 @@ func (a *arrival) cancel(tx *store.Tx, o room.Order) (answer string, err error) 
 		return refusal + "their Signalbox user is not an active member of this room.", nil
 	}
 	var cancelled bool
-	if a.known.itemNo != 0 {
-		cancelled, err = a.c.o.Timeline.CancelOrdersOf(tx, a.actor, a.known.itemNo)
-	} else {
+	switch a.known.itemNo {
+	case 0:
 		cancelled, err = a.c.o.Timeline.CancelOrderIn(tx, a.actor, o.RoomNo, o.ID)
+	case o.MessageNo, o.ItemNo:
+		cancelled, err = a.c.o.Timeline.CancelOrdersOf(tx, a.actor, a.known.itemNo)
+	default:
+		cancelled, err = a.c.o.Timeline.CancelOrdersIn(tx, a.cast, a.actor, o.ThreadNo)
 	}
 	switch {
 	case fault.Is(err, fault.Forbidden) && !a.account.actsAsUser:
@@ -106,11 +109,14 @@ func (a *arrival) cancel(tx *store.Tx, o room.Order) (answer string, err error) 
 	return refusal + "that order had already ended.", nil
 }
 
-// whyNoOrder answers a 🛑 on the mention of a Switch client, which has no orders to cancel. Elsewhere the emoji can mean anything.
+// whyNoOrder answers a 🛑 on a command, a notice or the mention of a Switch client, which has no orders. Elsewhere the emoji can mean anything.
 func (a *arrival) whyNoOrder(tx store.Reader) (string, error) {
 	it, err := timeline.ItemByID(tx, a.known.itemID.UUID)
 	if err != nil {
 		return "", err
+	}
+	if it.Kind == room.ItemCommand || it.Automatic {
+		return "A 🛑 here cancels nothing. React on the order, or type `!stop`.", nil
 	}
 	mentioned := room.ReadMentions(it.Body)
 	at := slices.IndexFunc(a.cast.Members, func(m room.Member) bool { return m.Agent.Mode == room.ModeClient && mentioned.Calls(&m, "") })

@@ -133,7 +133,7 @@ func (a *arrival) draft(tx *store.Tx) (*timeline.Draft, error) {
 	}
 	d := &timeline.Draft{Actor: a.actor, RoomID: a.pair.Room.ID, Body: body,
 		Relay: timeline.Relay{Passive: a.passive(), Delay: a.delay(tx.Now()), Answered: a.stoppedEarlier(), Stored: a.stored, Ignored: a.adviseGuest}}
-	if a.account.actsAsUser && !a.passive() && !a.WasEdited && len(a.stops) == 0 { // a later stop must not find the approval used
+	if a.account.actsAsUser && !a.passive() && !a.WasEdited && !a.IsFollowed {
 		d.Via = room.ViaChat
 	}
 	if a.Unreadable != "" {

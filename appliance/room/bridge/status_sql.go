@@ -38,8 +38,10 @@ func hasNoticeSince(tx store.Reader, threadNo int64, since time.Time) (has bool,
 	return has, err
 }
 
-// selectLastOrderOf finds the last order of which the item is the message or the notice; uuid.Nil if there is none.
-func selectLastOrderOf(tx store.Reader, itemNo int64) (id uuid.UUID, err error) {
-	err = tx.QueryRow(`SELECT id FROM room_orders WHERE message_no = ?1 OR item_no = ?1 ORDER BY order_no DESC LIMIT 1`, itemNo).Scan(&id)
+// selectLastOrderOf finds the last order of a thread, preferably one of which the item is the message or the notice; uuid.Nil if
+// there is none.
+func selectLastOrderOf(tx store.Reader, itemNo, threadNo int64) (id uuid.UUID, err error) {
+	err = tx.QueryRow(`SELECT id FROM room_orders WHERE thread_no = ?2 ORDER BY ?1 IN (message_no, item_no) DESC, order_no DESC LIMIT 1`,
+		itemNo, threadNo).Scan(&id)
 	return id, store.NoRowIsZero(err)
 }

@@ -97,7 +97,7 @@ func (q *Question) takes(approve bool) bool {
 }
 
 func (s *Service) decide(ctx context.Context, tx *store.Tx, q *Question, by room.Actor, via room.Via, approve bool) error {
-	q.State, q.Decider = Rejected, by.Name
+	q.State, q.Decider, q.deciderNo = Rejected, by.Name, by.No
 	if approve {
 		q.State = Approved
 	}

@@ -115,6 +115,11 @@ func (s *Service) post(tx *store.Tx, q *Question, by room.Agent, threadID, quote
 	}
 	headline := fmt.Sprintf("%s asks for approval. Type `!approve %s` or `!reject %[2]s`. %s can answer until %s.", by.Name, q.Code,
 		names(approvers), q.ExpiresAt.UTC().Format("2006-01-02 15:04 MST"))
+	if o, err := timeline.OrderByID(tx, q.orderID); err == nil && o.Requester.Kind == room.KindPerson {
+		headline += " It works for " + codeSpan(o.Requester.Name) + "."
+	} else if store.NoRowIsZero(err) != nil {
+		return err
+	}
 	if masked {
 		headline += "\n\nParts that look like secrets are masked."
 	}

@@ -48,6 +48,7 @@ type Question struct {
 	Outcome   string // a sentence; "" while it is pending
 
 	itemNo, agentNo int64
+	deciderNo       int64
 	orderID         uuid.UUID // uuid.Nil: none
 	inRun           bool      // a run asked it, not a holder of the agent's key
 	digest, epoch   string

@@ -8,7 +8,7 @@ import (
 
 const (
 	sqlQuestion = `SELECT q.item_no, i.id, q.code, r.room_no, r.id, r.name, (SELECT id FROM room_items WHERE item_no = i.thread_root_no),
-	i.position, q.room_agent_no, q.agent_name, q.order_id, q.in_run, q.digest, q.epoch, q.expires_at, q.state, q.decider_name, q.outcome,
+	i.position, q.room_agent_no, q.agent_name, q.order_id, q.in_run, q.digest, q.epoch, q.expires_at, q.state, q.decider_no, q.decider_name, q.outcome,
 	q.used_by, i.deleted_at IS NOT NULL OR r.deleted_at IS NOT NULL, r.archived_at IS NOT NULL,
 	NOT EXISTS (SELECT 1 FROM room_members m WHERE m.room_no = q.room_no AND m.room_agent_no = q.room_agent_no)
 	FROM room_questions q CROSS JOIN room_items i ON i.item_no = q.item_no CROSS JOIN rooms r ON r.room_no = q.room_no`
@@ -17,7 +17,8 @@ const (
 
 func scanQuestion(row *store.Row) (q Question, err error) {
 	err = row.Scan(&q.itemNo, &q.ID, &q.Code, &q.Room.No, &q.Room.ID, &q.Room.Name, &q.ThreadID, &q.Position, &q.agentNo, &q.AgentName,
-		&q.orderID, &q.inRun, &q.digest, &q.epoch, &q.ExpiresAt, &q.State, &q.Decider, &q.Outcome, &q.usedBy, &q.deleted, &q.archived, &q.agentLeft)
+		&q.orderID, &q.inRun, &q.digest, &q.epoch, &q.ExpiresAt, &q.State, &q.deciderNo, &q.Decider,
+		&q.Outcome, &q.usedBy, &q.deleted, &q.archived, &q.agentLeft)
 	return q, err
 }
 
@@ -51,7 +52,7 @@ func insertQuestion(tx *store.Tx, q *Question) error {
 }
 
 func updateQuestion(tx *store.Tx, q *Question) error {
-	_, err := tx.Exec(`UPDATE room_questions SET state = ?, decider_name = ?, outcome = ?, used_by = ? WHERE item_no = ?`,
-		string(q.State), q.Decider, q.Outcome, q.usedBy, q.itemNo)
+	_, err := tx.Exec(`UPDATE room_questions SET state = ?, decider_no = ?, decider_name = ?, outcome = ?, used_by = ? WHERE item_no = ?`,
+		string(q.State), q.deciderNo, q.Decider, q.Outcome, q.usedBy, q.itemNo)
 	return err
 }

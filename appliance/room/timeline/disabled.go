@@ -26,9 +26,9 @@ func (t *Timeline) DropGuestRequests(tx *store.Tx, roomNo, agentNo int64) error 
 }
 
 func (t *Timeline) dropRequests(tx *store.Tx, f requestFilter, reason room.OrderReason) error {
-	orders, err := selectQueuedBy(tx, f)
+	orders, err := selectWaitingBy(tx, f)
 	for i := 0; i < len(orders) && err == nil; i++ {
-		err = t.end(tx, &orders[i], room.OrderCancelled, reason)
+		err = t.cancelWithNotice(tx, orders[i], reason)
 	}
 	if err != nil {
 		return err

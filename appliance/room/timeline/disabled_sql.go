@@ -18,9 +18,11 @@ func (f requestFilter) args() []any {
 	return []any{f.roomNo, f.agentNo, f.personNo, f.accountID, f.guestsOnly}
 }
 
-// selectQueuedBy judges an order by its requester, who may have asked for it anywhere in its thread.
-func selectQueuedBy(tx store.Reader, f requestFilter) ([]order, error) {
-	return store.All(tx, scanOrder, queuedOrders+` AND u.requester_kind = 'person' AND ?1 IN (0, u.room_no) AND ?2 IN (0, u.room_agent_no)
+// selectWaitingBy includes the orders that wait for approval. It judges each by its requester, who may have asked for it anywhere in its thread.
+func selectWaitingBy(tx store.Reader, f requestFilter) ([]order, error) {
+	return store.All(tx, scanOrder, openOrders+` AND (u.state = 'queued' OR EXISTS (SELECT 1 FROM room_questions
+			WHERE order_id = u.id AND `+sqlPendingQuestion+`))
+		AND u.requester_kind = 'person' AND ?1 IN (0, u.room_no) AND ?2 IN (0, u.room_agent_no)
 		AND ?3 IN (0, u.requester_no) AND (NOT ?5 OR u.requester_no < 0)
 		AND (?4 = '' OR EXISTS (SELECT 1 FROM bridge_messages b CROSS JOIN room_items w ON w.item_no = b.item_no
 			WHERE b.thread_no = u.thread_no AND b.author_id = ?4 AND w.sender_no = u.requester_no)) ORDER BY u.order_no`, f.args()...)

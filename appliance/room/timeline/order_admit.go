@@ -56,9 +56,9 @@ type verdict struct {
 	isOrder   bool
 	isHandOff bool
 	hold      room.OrderHold
-	requester string // the name of whoever is to confirm it
-	refused   bool   // by the agent's policy
-	notice    string // why it is no order
+	holder    room.Actor // who is to confirm it, or has paused it
+	refused   bool       // by the agent's policy
+	notice    string     // why it is no order
 }
 
 // judge decides what a request is to a member that takes orders.
@@ -91,7 +91,13 @@ func (s *scene) judge(tx store.Reader, m *room.Member, r *request) (v verdict, e
 	if err != nil || v.notice != "" {
 		return v, err
 	}
-	v.isOrder, v.requester = true, r.chain.requester().Name
+	v.isOrder, v.holder = true, r.chain.requester()
+	if unread, err := r.unreadReply(tx, a); err != nil || unread != nil {
+		if err == nil {
+			v.hold, v.holder = room.HoldPaused, unread.Requester
+		}
+		return v, err
+	}
 	v.hold, err = s.holdFor(tx, a, r, inOrdersThread)
 	return v, err
 }
@@ -164,6 +170,23 @@ func (r *request) repeatsParent(tx store.Reader, a *room.Agent) (string, error) 
 		a.Name, r.chain.sender.Name), nil
 }
 
+// unreadReply finds a user's reply that still waits for the agent which is handing work to a script; nil for none. It may take
+// that work back.
+func (r *request) unreadReply(tx store.Reader, a *room.Agent) (*order, error) {
+	parent := r.chain.parent
+	if a.Mode != room.ModeScript || parent == nil {
+		return nil, nil
+	}
+	open, err := selectOpenOrders(tx, parent.RoomNo, parent.AgentNo, parent.conversationNo())
+	at := slices.IndexFunc(open, func(o order) bool {
+		return o.State == room.OrderQueued && o.Hold == room.HoldNone && o.Requester.Kind == room.KindPerson
+	})
+	if at < 0 || parent.No == 0 {
+		return nil, err
+	}
+	return &open[at], err
+}
+
 // holdFor decides whether a new order must be confirmed: a script's second from one person, or a message that its sender has sent
 // again for lack of an answer. A bridged one is judged by when it was written.
 func (s *scene) holdFor(tx store.Reader, a *room.Agent, r *request, inOrdersThread bool) (room.OrderHold, error) {
@@ -207,6 +230,9 @@ func (s *scene) judgeAll(tx store.Reader, r *request) (map[int64]verdict, error)
 func (s *scene) newOrder(agentNo int64, r *request, v verdict) order {
 	o := order{writtenAt: s.writtenAt, isHandOff: v.isHandOff}
 	o.AgentNo, o.MessageNo, o.Requester, o.Hold = agentNo, r.No, r.chain.requester(), v.hold
+	if v.hold == room.HoldPaused {
+		o.StoppedBy, o.PausedByNo = v.holder.Name, v.holder.No
+	}
 	if r.chain.parent != nil {
 		o.parentNo = r.chain.parent.No
 	}
@@ -214,10 +240,10 @@ func (s *scene) newOrder(agentNo int64, r *request, v verdict) order {
 	return o
 }
 
-// confirmationNotice repeats a status line, which notifies nobody, because the order does not run until its requester has read it.
-func confirmationNotice(agentName, requester string) reply {
-	o := room.Order{AgentName: agentName, Requester: room.Actor{Name: requester}, State: room.OrderQueued, Hold: room.HoldUnconfirmed}
-	return reply{body: o.Sentence() + " " + o.NextStep(), short: "need a confirmation"}
+// holdNotice repeats a status line, which notifies nobody, because the order does not run until somebody has read it.
+func holdNotice(agentName string, hold room.OrderHold, holder room.Actor) reply {
+	o := room.Order{AgentName: agentName, Requester: holder, StoppedBy: holder.Name, State: room.OrderQueued, Hold: hold}
+	return reply{body: o.Sentence() + " " + o.NextStep(), short: "wait for !go"}
 }
 
 // verdictNotices are the answers to a request that is no order, or one that must be confirmed.
@@ -226,7 +252,7 @@ func (s *scene) verdictNotices(verdicts map[int64]verdict) (notices []reply) {
 		m := &s.cast.Members[i]
 		switch v := verdicts[m.Agent.No]; {
 		case v.hold != room.HoldNone && s.stopped[m.Agent.No] == "":
-			notices = append(notices, confirmationNotice(m.Agent.Name, v.requester))
+			notices = append(notices, holdNotice(m.Agent.Name, v.hold, v.holder))
 		case v.notice == "":
 		case v.refused:
 			notices = append(notices, reply{as: m, body: v.notice, short: "may not be directed by " + s.actor.Name})

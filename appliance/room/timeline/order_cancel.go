@@ -100,6 +100,15 @@ func (t *Timeline) announceBegun(tx *store.Tx, c *cancellation) error {
 	return t.postInThread(tx, c.reached[at].RoomNo, c.reached[at].thread(), c.notice())
 }
 
+// cancelWithNotice cancels an order for a reason that its thread cannot see.
+func (t *Timeline) cancelWithNotice(tx *store.Tx, o order, reason room.OrderReason) error {
+	c := &cancellation{reason: reason}
+	if err := t.cancel(tx, c, o); err != nil || len(c.reached) == 0 || o.Merged {
+		return err
+	}
+	return t.postInThread(tx, o.RoomNo, o.thread(), c.reached[0].Sentence())
+}
+
 // CancelOrder cancels an order and what it has handed on, for a user who may read the room. Doing it again changes nothing.
 func (t *Timeline) CancelOrder(ctx context.Context, by room.Actor, roomNo int64, id uuid.UUID) error {
 	return t.store.Update(ctx, "room_order_cancel", func(tx *store.Tx) error {
@@ -129,6 +138,15 @@ func (t *Timeline) CancelOrdersOf(tx *store.Tx, by room.Actor, messageNo int64) 
 	}
 	cast, err := t.Cast(tx, orders[0].RoomNo)
 	if err != nil {
+		return false, err
+	}
+	return t.cancelFor(tx, cast, by, orders, time.Time{})
+}
+
+// CancelOrdersIn is CancelOrdersOf for all that is open in a thread.
+func (t *Timeline) CancelOrdersIn(tx *store.Tx, cast *room.Cast, by room.Actor, threadNo int64) (bool, error) {
+	orders, err := selectStoppable(tx, cast.Room.No, 0, threadNo)
+	if err != nil || len(orders) == 0 {
 		return false, err
 	}
 	return t.cancelFor(tx, cast, by, orders, time.Time{})
@@ -174,13 +192,14 @@ func (t *Timeline) cancelDeleted(tx *store.Tx, it room.Item) error {
 	return t.announceBegun(tx, c)
 }
 
-// eraseQuotes removes what a run may have quoted of a deleted message: its progress, and the questions that nobody has answered.
+// eraseQuotes removes what a run may have quoted of a deleted message: its progress, and its questions. An approval that was
+// used stays, as the record of what was allowed.
 func (t *Timeline) eraseQuotes(tx *store.Tx, runNo int64) error {
 	run, err := selectOrderByNo(tx, runNo)
 	if err != nil {
 		return err
 	}
-	cards, err := selectPendingCards(tx, run.ID)
+	cards, err := selectUnapprovedCards(tx, &run)
 	for i := 0; i < len(cards) && err == nil; i++ {
 		if !cards[i].Deleted() {
 			_, err = t.Delete(tx, cards[i])
@@ -190,51 +209,4 @@ func (t *Timeline) eraseQuotes(tx *store.Tx, runNo int64) error {
 		return err
 	}
 	return t.setProgress(tx, runNo, "")
-}
-
-// channelSkew is more than the times of two bridged messages can be off against each other.
-const channelSkew = time.Minute
-
-// stopTime is the time before which a typed stop covers the messages that a bridge has yet to deliver. A stop from a channel is dated
-// back, so that the channel's order decides, which is more exact than the times of its messages.
-func (s *scene) stopTime(tx *store.Tx) time.Time {
-	if !s.writtenAt.IsZero() {
-		return s.writtenAt.Add(-channelSkew)
-	}
-	return tx.Now()
-}
-
-// stopAgent carries out a typed stop for an agent's orders in the scene's conversation. It reports whether the stop has reached
-// any order so far, and has had to leave none of these.
-func (t *Timeline) stopAgent(tx *store.Tx, s *scene, c *cancellation, agentNo int64) (bool, error) {
-	orders, err := selectStoppable(tx, s.cast.Room.No, agentNo, s.conversationNo())
-	allowed := slices.DeleteFunc(slices.Clone(orders), func(o order) bool { return !mayCancel(s.cast, s.actor, &o.Order) })
-	if err == nil {
-		err = t.cancel(tx, c, allowed...)
-	}
-	return len(c.reached) > 0 && len(allowed) == len(orders), err
-}
-
-// stopOwn carries out a stop that neither names an agent nor finds work in its thread. It cancels the sender's queued orders, and
-// running ones only if it is bare and can mean nothing else.
-func (t *Timeline) stopOwn(tx *store.Tx, s *scene, out *outcome, isBare bool) error {
-	open, err := selectOpenOrders(tx, s.cast.Room.No, 0, 0)
-	own := slices.DeleteFunc(open, func(o order) bool { return !o.RequestedBy(s.actor) })
-	if err != nil || len(own) == 0 {
-		return err
-	}
-	isClear := isBare && !slices.ContainsFunc(own, func(o order) bool { return o.ThreadNo != own[0].ThreadNo })
-	var goingOn []string
-	for i := 0; i < len(own) && err == nil; i++ {
-		if isClear || own[i].State == room.OrderQueued {
-			err = t.cancel(tx, out.stop, own[i])
-		} else if !slices.Contains(goingOn, own[i].AgentName) {
-			goingOn = append(goingOn, own[i].AgentName)
-		}
-	}
-	for _, name := range goingOn {
-		body := fmt.Sprintf("%s **is still running**. To stop it, reply `!stop` in the order's thread, or type `!stop @%[1]s` outside threads.", name)
-		out.replies = append(out.replies, reply{body: body, short: "are still running"})
-	}
-	return err
 }

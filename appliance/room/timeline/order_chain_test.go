@@ -140,3 +140,16 @@ func TestAStopReachesWhatAFinishedOrderHandedOn(t *testing.T) {
 		})
 	}
 }
+
+func TestAHandOffDoesNotOvertakeAReply(t *testing.T) {
+	r := newScriptRig(t)
+	root := r.say(r.in, r.ann, "@peer ship it")
+	poll := room.RunPoll{TokenHash: secret.RoomKeyHash("peer"), MaxTurns: 2, MaxAgeSeconds: 3600, Conversation: true}
+	run := testkit.Must(r.log.PollRuns(ctx, r.peer, poll)).Run
+	r.replyTo(root, r.ben, "no, don't ship that")
+	child := r.post(timeline.Draft{Actor: r.peer, RoomID: r.in.ID, ThreadID: run.ThreadID.String(), Body: handOff, RunID: run.ID})
+	r.answered(child, "bot has not started, because Ben wrote")
+	r.next("")
+	r.replyTo(root, r.ann, "!go")
+	r.next(handOff)
+}

@@ -96,7 +96,7 @@ func (t *Timeline) repeat(tx *store.Tx, s *scene, old *order, d Delay) ([]reply,
 	hold, err := s.holdFor(tx, &m.Agent, &r, true)
 	body := fmt.Sprintf("%s asks %s again.", s.actor.Name, old.AgentName)
 	if hold != room.HoldNone {
-		body += " " + confirmationNotice(old.AgentName, s.actor.Name).body
+		body += " " + holdNotice(old.AgentName, hold, s.actor).body
 	}
 	return []reply{{body: body, delivers: []order{s.newOrder(old.AgentNo, &r, verdict{hold: hold})}}}, err
 }

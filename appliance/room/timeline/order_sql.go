@@ -52,10 +52,11 @@ func insertOrder(tx *store.Tx, o *order) (int64, error) {
 		return 0, err
 	}
 	res, err := tx.Exec(`INSERT INTO room_orders (id, room_agent_no, room_no, thread_no, item_no, message_no, parent_no, is_hand_off,
-			requester_kind, requester_no, requester_id, requester_name, floor, state, hold, created_at, written_at, also_for)
-		SELECT ?, room_agent_no, ?, ?, ?, ?, nullif(?, 0), ?, ?, ?, ?, ?, floor, 'queued', ?, ?, ?, ? FROM room_agents WHERE room_agent_no = ?`,
+			requester_kind, requester_no, requester_id, requester_name, floor, state, hold, created_at, written_at, also_for, stopped_by, paused_by_no)
+		SELECT ?, room_agent_no, ?, ?, ?, ?, nullif(?, 0), ?, ?, ?, ?, ?, floor, 'queued', ?, ?, ?, ?, ?, ?
+		FROM room_agents WHERE room_agent_no = ?`,
 		o.ID, o.RoomNo, o.ThreadNo, o.ItemNo, o.MessageNo, o.parentNo, o.isHandOff,
-		by.Kind, by.No, by.ParticipantID(), by.Name, o.Hold, tx.Now(), o.writtenAt, alsoFor, o.AgentNo)
+		by.Kind, by.No, by.ParticipantID(), by.Name, o.Hold, tx.Now(), o.writtenAt, alsoFor, o.StoppedBy, o.PausedByNo, o.AgentNo)
 	return res.LastInsertID(), err
 }
 

@@ -257,7 +257,8 @@ func TestAScriptTakesOnlyItsVerbs(t *testing.T) {
 	}{
 		{r.in, "@bot deploy 2.4", "deploy", "2.4"},
 		{r.in, "**@bot**: Deploy  `a` root@web", "deploy", "`a` root@web"},
-		{r.in, "@bot status?\nthanks", "status", ""},
+		{r.in, "@bot status?\n", "status", ""},
+		{r.in, "@bot deploy 1.7\nerst morgen, nicht jetzt", "", ""},
 		{r.in, "＠bot　say　a b c", "say", "a b c"},
 		{r.in, "@bot status war gestern rot, weiß jemand warum?", "", ""},
 		{r.in, "@bot deploy", "", ""},
@@ -407,4 +408,18 @@ func TestACorrectionOutsideTheThreadHoldsBothOrders(t *testing.T) {
 	r.notices(1, "Reply `!go` to go on")
 	r.replyTo(correction, r.ann, "!go")
 	r.next("@bot deploy 4.3")
+}
+
+func TestAStopOutsideThreadsPausesAColleaguesOrder(t *testing.T) {
+	r := newScriptRig(t)
+	run := r.ask(r.ann, "@bot deploy 12")
+	carl := r.person("Carl")
+	r.add(r.in, carl)
+	waiting := r.say(r.in, carl, "@bot deploy 13")
+	r.answered(r.say(r.in, r.ben, "!stop"), "bot still has an order of Ann, which this did not stop", "The order of Carl to bot is paused.")
+	r.post(r.replyOf(run))
+	r.next("")
+	r.replyTo(waiting, carl, "!go")
+	r.answered(r.follow(run, r.ben, "!stop"), "Nothing is running or queued in this thread.")
+	r.next("@bot deploy 13")
 }

@@ -34,11 +34,17 @@ func selectHostsOrderID(tx store.Reader, agentNo, roomNo, threadNo int64) (id uu
 	return id, store.NoRowIsZero(err)
 }
 
-// selectPendingCards lists the cards of an order's pending questions.
-func selectPendingCards(tx store.Reader, orderID uuid.UUID) ([]room.Item, error) {
-	nos, err := store.Column[int64](tx, `SELECT item_no FROM room_questions WHERE order_id = ? AND `+sqlPendingQuestion, orderID)
+// selectUnapprovedCards lists the cards of an order's questions on which its agent has not acted.
+func selectUnapprovedCards(tx store.Reader, o *order) ([]room.Item, error) {
+	nos, err := store.Column[int64](tx, `SELECT item_no FROM room_questions WHERE room_no = ? AND order_id = ? AND state <> 'used'`, o.RoomNo, o.ID)
 	if err != nil || len(nos) == 0 {
 		return nil, err
 	}
 	return itemsByNo(tx, nos)
+}
+
+// selectApprovedBy lists the orders in a room whose questions a user has approved.
+func selectApprovedBy(tx store.Reader, roomNo, personNo int64) ([]uuid.UUID, error) {
+	return store.Column[uuid.UUID](tx, `SELECT order_id FROM room_questions WHERE room_no = ? AND decider_no = ?
+		AND state IN ('approved', 'used') AND order_id IS NOT NULL`, roomNo, personNo)
 }

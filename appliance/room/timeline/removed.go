@@ -12,10 +12,7 @@ import (
 func (t *Timeline) Leaving(tx *store.Tx, roomNo, agentNo int64) error {
 	orders, err := selectOpenOrders(tx, roomNo, agentNo, 0)
 	for i := 0; i < len(orders) && err == nil; i++ {
-		c := &cancellation{reason: room.ReasonAgentRemoved}
-		if err = t.cancel(tx, c, orders[i]); err == nil && len(c.reached) > 0 && !orders[i].Merged {
-			err = t.postInThread(tx, roomNo, orders[i].thread(), c.reached[0].Sentence())
-		}
+		err = t.cancelWithNotice(tx, orders[i], room.ReasonAgentRemoved)
 	}
 	if err != nil {
 		return err

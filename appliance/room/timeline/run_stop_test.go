@@ -87,7 +87,7 @@ func TestInterruptOutsideAThreadStopsTheRoom(t *testing.T) {
 		ended         bool
 	}{
 		{r.ben, "!interrupt @bot", "Ben may not direct bot", false},
-		{r.ben, "!interrupt", "Say whom", false},
+		{r.ben, "!interrupt", "Say whom: !stop", false},
 		{r.ann, "!compact @bot", "bot does not support", false},
 		{r.ann, "!interrupt @bot", "bot was asked to stop by Ann, " + unconfirmed + " bot will not start on 2 queued orders.", true},
 	} {

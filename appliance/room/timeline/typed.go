@@ -196,7 +196,7 @@ func (t *Timeline) planAgentCommand(s *scene, relay Relay, command string, every
 		}
 		isUnnamedStop := command == room.CommandInterrupt && !everyAgent && target.Nobody()
 		if isUnnamedStop && (s.coversAllThreads() || len(implied) == 0 && !relay.Answered) {
-			if err := t.stopOwn(tx, s, &o, args == "" && s.coversAllThreads()); err != nil {
+			if err := t.stopUnnamed(tx, s, &o, args != "", relay.Answered); err != nil {
 				return o, err
 			}
 			if err := t.withdrawOwn(tx, *s, &o); err != nil {
@@ -211,7 +211,7 @@ func (t *Timeline) planAgentCommand(s *scene, relay Relay, command string, every
 				err = t.direct(tx, s, &o, m, c, covered[no], ready[no])
 			}
 		}
-		if s.orders = o.stop.reached; len(s.orders) > 0 {
+		if s.orders = append(s.orders, o.stop.reached...); len(o.stop.reached) > 0 {
 			// The platform replies, because an agent gets no event of its own message and its runner would not wake up.
 			o.replies = slices.Insert(o.replies, 0, reply{body: o.stop.notice()})
 		}
@@ -296,6 +296,8 @@ func nobodyText(command string, everyAgent bool, target room.Target) string {
 	switch {
 	case everyAgent:
 		return "There is no agent in this room."
+	case target.Nobody() && command == room.CommandInterrupt:
+		return "Say whom: !stop @agent, or !stop-all-agents."
 	case target.Nobody():
 		return fmt.Sprintf("Say whom: !%s @agent, or !%s-all-agents.", command, command)
 	}

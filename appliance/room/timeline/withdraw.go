@@ -84,7 +84,7 @@ func closeDelivered(tx *store.Tx, m queuedMention) error {
 	return feed.MarkHandled(tx, m.agentNo, []int64{m.sequence})
 }
 
-// withdrawOwn carries out stopOwn for the sender's mentions in the whole room. It commands no client, because that
+// withdrawOwn carries out stopUnnamed for the sender's mentions in the whole room. It commands no client, because that
 // may be working for somebody else.
 func (t *Timeline) withdrawOwn(tx *store.Tx, s scene, o *outcome) error {
 	s.root = thread{}

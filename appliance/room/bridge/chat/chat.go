@@ -127,6 +127,8 @@ type Event struct {
 	WasEdited bool          // the Text of a post is not what its sender first wrote
 	Mentions  []Mention
 	Files     []File
+	// IsFollowed is set by the bridge, for an approval that is not the last word of its batch.
+	IsFollowed bool
 	// Unreadable says why a post's content cannot be carried. It quotes nothing of it.
 	Unreadable string
 	// ReactionID tells a reaction from one that its sender has removed before. It is "" if the service shows only that there is one.
