@@ -4,6 +4,8 @@ import (
 	"context"
 	"net/url"
 	"strconv"
+
+	"signalbox/appliance/notify"
 )
 
 var pushover = service{form: "pushover://:API-TOKEN@USER-KEY", open: openPushover}
@@ -26,6 +28,12 @@ func openPushover(a *address) sendFunc {
 		}
 		form.Set("message", cutChars(d.text, 1024))
 		got := d.do(ctx, request{url: "https://api.pushover.net/1/messages.json", body: form})
-		return got.confirmed(got.number("status") == 1)
+		if err := got.confirmed(got.number("status") == 1); err != nil {
+			return err
+		}
+		if got.text("info") != "" { // Pushover has accepted the request, but has sent nothing
+			return &notify.SendError{Msg: d.who + " has no active device to send to"}
+		}
+		return nil
 	}
 }

@@ -248,6 +248,14 @@ func TestDiscordPausesForADeletedWebhook(t *testing.T) {
 	}
 }
 
+func TestPushoverWithoutADeviceHasNotDelivered(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, says(200, `{"status":1,"request":"1","info":"no active devices to send to"}`))
+	if e := w.send(mocks["pushover"].url, message); e.Msg != "the service pushover has no active device to send to" || e.Permanent {
+		t.Errorf("%+v", e)
+	}
+}
+
 func TestAlertPriorityIsSentInUpperCase(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, says(202, `{"requestId":"1"}`))
