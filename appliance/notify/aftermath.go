@@ -5,7 +5,7 @@ import "slices"
 // joinsAllClear adds a case to the incident that it follows, if the all-clear for that is still to be sent. That message then names
 // the case as still open, so it needs none of its own.
 func (o *outlet) joinsAllClear(c *Case) bool {
-	if o.route(c).interval() == 0 {
+	if o.pages || o.route(c).interval() == 0 {
 		return false
 	}
 	for _, id := range c.Follows {

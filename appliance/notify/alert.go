@@ -76,6 +76,9 @@ func (a *alert) subjects(entries []*entry) (ids []CaseID) {
 	for _, c := range a.cases {
 		ids = append(ids, c.CaseID)
 	}
+	if a.to.pages { // a reminder of an effect that came after the end of its cause would open that alert again
+		ids = append(ids, CaseID{Condition: "incident", Key: a.incident.String()})
+	}
 	return ids
 }
 

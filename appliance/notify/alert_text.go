@@ -42,6 +42,9 @@ func (a *alert) body(id uuid.UUID, project bodyRef) *body {
 	if a.phase != Summary && a.phase != Reminder {
 		a.describeSubject(b, first)
 	}
+	if a.to.pages {
+		b.Data["incident_id"] = a.incident.String()
+	}
 	if n := a.failuresInSummary(); n > 0 {
 		b.Data[failuresKey] = strconv.Itoa(n)
 	}

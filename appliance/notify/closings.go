@@ -99,6 +99,9 @@ func (o *outlet) closing(incident uuid.UUID, entries []*entry) *alert {
 			wait = longestInterval
 		}
 	}
+	if o.pages && len(a.stillOpen) > 0 { // an alert cannot be closed in part
+		return nil
+	}
 	if sinceFirst < sharedClosingWait && slices.ContainsFunc(a.ended, o.isAboutToGrow) {
 		return nil
 	}

@@ -169,7 +169,12 @@ func message(id uuid.UUID, at time.Time, subject string, text []byte) Message {
 		Text string  `json:"text"`
 		URL  string  `json:"url"`
 		Rule bodyRef `json:"rule"`
+		Type Trigger `json:"type"`
+		Data struct {
+			Incident string `json:"incident_id"`
+		} `json:"data"`
 	}
 	_ = json.Unmarshal(text, &b) // we wrote it; without it the subject says enough
-	return Message{ID: id, CreatedAt: at, Subject: subject, Text: b.Text, URL: b.URL, Body: text, ruleID: b.Rule.ID}
+	return Message{ID: id, CreatedAt: at, Subject: subject, Text: b.Text, URL: b.URL, Body: text, ruleID: b.Rule.ID,
+		Incident: b.Data.Incident, IsEnd: b.Type == Resolved || b.Type == Closed}
 }

@@ -37,6 +37,8 @@ type ChannelKind struct {
 	// ExtraTime, if set, is added to the timeout of an attempt, for a receiver that is slow by design. Timing out earlier
 	// would send again what it goes on to deliver.
 	ExtraTime func(Settings) time.Duration
+	// IsPager, if set, reports by a channel's target whether the receiver opens and closes alerts by Message.Incident.
+	IsPager func(target string) bool
 	// Guard is set for a destination inside this server, which has permissions of its own.
 	Guard Guard
 }

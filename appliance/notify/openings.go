@@ -26,6 +26,7 @@ const (
 type batchKey struct {
 	group    string
 	incident uuid.UUID
+	alone    CaseID // set if the case shares no message
 }
 
 // openings plans what the outlet has yet to learn of the open cases, and returns the messages for its needs_attention rule.
@@ -161,7 +162,7 @@ func (o *outlet) muting(c *Case) (CaseID, bool) {
 	cause, found := o.causeOf(c, 0)
 	switch {
 	case c.Remains:
-		return cause, found && !o.knowsOf(cause) && o.channel != nil && len(o.route(c).own) == 0
+		return cause, found && !o.knowsOf(cause) && o.channel != nil && !o.pages && len(o.route(c).own) == 0
 	case found && o.knowsOf(cause):
 		o.mutedBy[c.CaseID] = muting{cause: cause, at: o.elapsed}
 	}
@@ -258,6 +259,9 @@ func (o *outlet) incidentOf(c *Case, open incidents) (id uuid.UUID, moreOfTheSam
 		isFirstTurn := !c.StageGrows && e.FollowUps == 0
 		return e.incident, !e.isLost && !e.hasReturned && !isFirstTurn
 	}
+	if o.pages && o.route(c).interval() > 0 {
+		return o.incidentAtPager(c, open)
+	}
 	if id, found := open.byGroup[o.groupOf(c)]; found {
 		return id, true
 	}
@@ -305,7 +309,10 @@ func (o *outlet) batch(news []*Case, effects map[CaseID][]*Case) (alerts []*aler
 			o.put(o.opened(c, mustID()))
 			continue
 		}
-		key := batchKey{c.Group, incident}
+		key := batchKey{group: c.Group, incident: incident}
+		if o.pages && !c.SharesCause {
+			key.alone = c.CaseID
+		}
 		a := batches[key]
 		if a == nil {
 			a = o.newOpening(way.catchAll, c, last)

@@ -15,6 +15,7 @@ type outlet struct {
 	*account
 	no      int64
 	channel *Channel // nil: automation rules
+	pages   bool     // the channel is a pager
 	cases   caseSet
 	leaders map[CaseID][]CaseID // by the cause that they explain instead
 }
@@ -26,7 +27,7 @@ func (s *Service) outlets() []*outlet {
 		for i := 0; key.project == 0 && i < len(rules); i++ {
 			for _, c := range rules[i].Channels {
 				if !slices.ContainsFunc(all, func(o *outlet) bool { return o.no == c.No }) {
-					all = append(all, &outlet{no: c.No, channel: &c})
+					all = append(all, &outlet{no: c.No, channel: &c, pages: s.isPager(&c)})
 				}
 			}
 		}
@@ -40,7 +41,7 @@ func (s *Service) outlets() []*outlet {
 
 // route is how a case reaches an outlet.
 type route struct {
-	own       []IndexRow // rules for its trigger; they take precedence for the alert
+	own       []IndexRow // rules for its trigger; they take precedence for the alert, except at a pager
 	catchAll  *IndexRow
 	automates bool
 }
@@ -75,6 +76,9 @@ func (o *outlet) route(c *Case) (way route) {
 		case c.Row.Timing != condition.WithCause || !r.UpdatedAt.After(c.latest()):
 			way.own = append(way.own, *r)
 		}
+	}
+	if o.pages && way.catchAll != nil { // it could not close an alert that another rule has opened
+		way.own = nil
 	}
 	return way
 }

@@ -81,7 +81,9 @@ func (o *outlet) reconcile() {
 	}
 	for _, a := range alerts {
 		o.alerts = append(o.alerts, a)
-		o.steps = append(o.steps, a.write)
+		for _, m := range a.messages() {
+			o.steps = append(o.steps, m.write)
+		}
 	}
 }
 

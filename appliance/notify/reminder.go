@@ -19,10 +19,7 @@ func (o *outlet) reminder() *alert {
 		if !c.remindsDaily() || !c.Due || c.Tentative {
 			continue
 		}
-		told := c.CaseID
-		if m, isMuted := o.mutedBy[told]; isMuted {
-			told = m.cause
-		}
+		told := o.toldAs(c)
 		rule := o.route(c).catchAll
 		if rule != nil && o.knowsOf(told) {
 			a.rule = rule
@@ -34,4 +31,12 @@ func (o *outlet) reminder() *alert {
 		return nil
 	}
 	return a
+}
+
+// toldAs returns the case whose alert stands for this one: itself, or its cause.
+func (o *outlet) toldAs(c *Case) CaseID {
+	if m, isMuted := o.mutedBy[c.CaseID]; isMuted {
+		return m.cause
+	}
+	return c.CaseID
 }

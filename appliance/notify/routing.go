@@ -107,6 +107,12 @@ func (s *Service) sendsNow(tx *store.Tx, rules ruleSet, r *IndexRow, c *Channel,
 	if err != nil || !send {
 		return false, err
 	}
+	if o.isCase() && s.isPager(c) { // a needs_attention rule takes precedence there; see outlet.route
+		covered, err := rules.reaches(tx, c, o, func(other *IndexRow) bool { return other.Trigger == NeedsAttention })
+		if err != nil || covered {
+			return false, err
+		}
+	}
 	explained, err := rules.explains(tx, c, o)
 	return explained == o.hasOutlasted, err
 }

@@ -183,6 +183,9 @@ type Message struct {
 	Reached   []string // from the SendError of the attempt before: these recipients are left out
 	Owner     string   // id of the principal that gave the channel its settings
 
+	Incident string // id of the one incident that it is about; may be empty
+	IsEnd    bool   // it is an all-clear, or closes its incident
+
 	ruleID       string
 	fromCatchAll bool
 }

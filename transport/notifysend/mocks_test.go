@@ -137,6 +137,9 @@ func (m mock) serve(w http.ResponseWriter, c *call) {
 // mocksOf serves all ways into the service of a URL.
 func mocksOf(url string) func(http.ResponseWriter, *call) {
 	name := strings.Replace(serviceName(notify.Settings{"url": url}), "hangouts", "googlechat", 1)
+	if services[name].pager {
+		return newPagerMock(name).serve
+	}
 	return func(w http.ResponseWriter, c *call) {
 		found := mocks[name]
 		for other, m := range mocks {

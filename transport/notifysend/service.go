@@ -21,6 +21,7 @@ type service struct {
 	marked bool   // its texts can call people and hide where a link leads
 	wraps  bool   // it also takes its own web address, as NAME+https://…
 	lax    bool   // options that it does not know are ignored
+	pager  bool   // it keeps an alert open until that is closed by its key
 	// open reads the URL, with all its options, and notes in it what is wrong. It sends nothing.
 	open func(a *address) sendFunc
 }
@@ -33,6 +34,15 @@ type delivery struct {
 	url     string
 	message notify.Message
 	text    string // defused where the service needs it, and not yet cut to its limit
+}
+
+// alertKey names a pager's alert. A message outside incidents has the URL's key or its own id, so a second attempt pages nobody twice.
+// An incident never has the URL's key, because its end would close the alert of all the others.
+func (d *delivery) alertKey(fromURL string) string {
+	if d.message.IsEnd {
+		fromURL = ""
+	}
+	return cmp.Or(d.message.Incident, fromURL, d.message.ID.String())
 }
 
 // services go by the scheme of their URLs. Channels store these URLs: a form or an option that was taken once stays.
@@ -52,7 +62,7 @@ func ServiceForms() (forms []string) {
 
 func (s *Sender) serviceKind() notify.ChannelKind {
 	return notify.ChannelKind{Name: "service", Fields: []notify.Field{urlField, caField}, Check: checkService, Target: serviceName,
-		Keep: keepForURL, Send: s.sendService, ExtraTime: serviceExtraTime}
+		Keep: keepForURL, Send: s.sendService, ExtraTime: serviceExtraTime, IsPager: func(name string) bool { return services[name].pager }}
 }
 
 // MaxExtraTime caps what a slow service adds to an attempt, which holds one of the dispatcher's slots.

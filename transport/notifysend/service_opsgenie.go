@@ -11,8 +11,8 @@ import (
 
 // Jira Service Management succeeds Opsgenie, and has the same alert API under another path.
 var (
-	opsgenie = service{form: "opsgenie://[HOST]/API-KEY", open: openOpsgenie}
-	jsm      = service{form: "jsm://[HOST]/API-KEY", open: openJSM}
+	opsgenie = service{form: "opsgenie://[HOST]/API-KEY", pager: true, open: openOpsgenie}
+	jsm      = service{form: "jsm://[HOST]/API-KEY", pager: true, open: openJSM}
 )
 
 const jsmHost = "api.atlassian.com"
@@ -47,15 +47,22 @@ func openAlertAPI(a *address, defaultHost, path string) sendFunc {
 		details[name] = value
 	}
 	body["details"] = details
+	post := func(ctx context.Context, d *delivery, to string, body object) error {
+		got := d.do(ctx, request{url: to, body: body, header: map[string]string{"Authorization": "GenieKey " + a.segment(0)}})
+		return got.confirmed(got.text("requestId") != "")
+	}
 	return func(ctx context.Context, d *delivery) error {
+		if d.message.IsEnd {
+			return post(ctx, d, to+"/"+d.alertKey(alias)+"/close?identifierType=alias",
+				object{"source": body["source"], "user": body["user"], "note": cutChars(d.text, 25000)})
+		}
 		if d.message.URL != "" {
 			details["url"] = cmp.Or(details["url"], d.message.URL)
 		}
-		body["alias"] = cmp.Or(alias, d.message.ID.String()) // a second attempt pages nobody twice
+		body["alias"] = d.alertKey(alias)
 		body["message"] = cutChars(cmp.Or(title, d.text), 130)
 		body["description"] = cutChars(strings.TrimSpace(d.text+"\n"+description), 15000)
-		got := d.do(ctx, request{url: to, body: body, header: map[string]string{"Authorization": "GenieKey " + a.segment(0)}})
-		return got.confirmed(got.text("requestId") != "")
+		return post(ctx, d, to, body)
 	}
 }
 

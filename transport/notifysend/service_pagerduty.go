@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-var pagerDuty = service{form: "pagerduty://[HOST]/INTEGRATION-KEY", open: openPagerDuty}
+var pagerDuty = service{form: "pagerduty://[HOST]/INTEGRATION-KEY", pager: true, open: openPagerDuty}
 
 // openPagerDuty sends to the Events API v2.
 func openPagerDuty(a *address) sendFunc {
@@ -26,7 +26,13 @@ func openPagerDuty(a *address) sendFunc {
 		if d.message.URL != "" {
 			body["links"] = append(links, object{"href": d.message.URL, "text": linkTitle})
 		}
-		body["dedup_key"] = cmp.Or(key, d.message.ID.String()) // a second attempt pages nobody twice
+		body["dedup_key"] = d.alertKey(key)
+		switch {
+		case body["event_action"] != "trigger": // the URL says what to do with an alert from elsewhere
+			body["dedup_key"] = cmp.Or(key, d.message.ID.String())
+		case d.message.IsEnd:
+			body["event_action"] = "resolve"
+		}
 		payload["summary"], payload["custom_details"] = cutChars(d.text, 1024), details
 		if details == nil {
 			payload["custom_details"] = object{"text": d.text}
