@@ -3,6 +3,7 @@ package notify
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/google/uuid"
 )
@@ -28,6 +29,9 @@ func (s *Service) Mail(ctx context.Context, projectNo int64, channel uuid.UUID, 
 	settings["to"] = []string{to}
 	if _, err := kind.Check(settings); err != nil {
 		return err
+	}
+	if !slices.Equal(settings.List("to"), []string{to}) { // Check also takes names and lists
+		return errors.New("the recipient is not a plain address")
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.opts.SendTimeout)
 	defer cancel()

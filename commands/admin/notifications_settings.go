@@ -50,7 +50,7 @@ func (f *channelFlags) add(cmd *cobra.Command) {
 		case notify.NumberField:
 			f.set.Int(s.Name, 0, of+s.Help)
 		case notify.ListField:
-			f.set.StringSlice(s.Name, nil, of+s.Help+"; repeatable")
+			f.set.StringArray(s.Name, nil, of+s.Help+"; repeatable")
 		default:
 			f.set.String(s.Name+"-file", "", of+"file with "+s.Help+"; - is stdin")
 		}
@@ -94,7 +94,7 @@ func (f *channelFlags) settings(o *cli.Options, kind string) (_ json.RawMessage,
 		case s.Type == notify.NumberField:
 			out[s.Name], err = f.set.GetInt(s.Name)
 		case s.Type == notify.ListField:
-			out[s.Name], err = f.set.GetStringSlice(s.Name)
+			out[s.Name], err = f.set.GetStringArray(s.Name)
 		case f.set.Changed(s.Name):
 			out[s.Name], err = f.set.GetString(s.Name)
 		default:

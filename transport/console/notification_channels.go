@@ -3,7 +3,6 @@ package console
 import (
 	"encoding/json"
 	"net/http"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -95,16 +94,13 @@ func (v *visit) typedSettings(f *form) (settings map[string]any, err error) {
 				return nil, fault.Field(field.Name, "must be a whole number")
 			}
 		case name == "to":
-			settings[name] = mailRecipient.FindAllString(value, -1)
+			settings[name] = []string{value}
 		default:
 			settings[name] = value
 		}
 	}
 	return settings, nil
 }
-
-// mailRecipient is one entry of a list; a quoted name may hold a comma.
-var mailRecipient = regexp.MustCompile(`(?:"[^"]*"|[^,;\s])(?:\s*(?:"[^"]*"|[^,;\s]))*`)
 
 type channelRow struct {
 	shape.Channel

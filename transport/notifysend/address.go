@@ -137,6 +137,17 @@ func (a *address) skipVerify(name string) {
 	}
 }
 
+// plainOption is the option with which the service is reached without TLS, or "". The service must have read the URL.
+func (a *address) plainOption() string {
+	switch {
+	case slices.Contains(a.known, "scheme"):
+		return "scheme=http"
+	case slices.Contains(a.known, "disabletls"):
+		return "disabletls=yes"
+	}
+	return ""
+}
+
 // icon puts the option into the member that Slack and Mattermost have for its form.
 func (a *address) icon(body object) {
 	if icon := a.text("icon", "icon_emoji", "icon_url"); strings.Contains(icon, "://") {

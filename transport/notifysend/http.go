@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -12,6 +13,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"signalbox/appliance/kit/fault"
@@ -48,9 +50,10 @@ func isPort(text string) bool {
 // client makes the requests of one attempt.
 type client struct {
 	*Sender
-	who        string // the receiver, as errors name it
-	ca         string // certificates that the channel trusts
-	unverified bool   // the channel takes any certificate
+	who         string // the receiver, as errors name it
+	ca          string // certificates that the channel trusts
+	unverified  bool   // the channel takes any certificate
+	plainOption string // turns TLS off in a service's URL; may be empty
 }
 
 // request is one call of a receiver.
@@ -135,6 +138,10 @@ func (c *client) do(ctx context.Context, r request) *answer {
 	resp, err := once.Do(req)
 	if err != nil {
 		a.err = networkError(c.who, cmp.Or(ctx.Err(), err))
+		lacksTLS := errors.Is(err, http.ErrSchemeMismatch) || req.URL.Port() == "" && errors.Is(err, syscall.ECONNREFUSED)
+		if lacksTLS && req.URL.Scheme == "https" && c.plainOption != "" {
+			a.err.Msg += "; for a server without TLS, add ?" + c.plainOption + " to the URL"
+		}
 		return a
 	}
 	defer resp.Body.Close()

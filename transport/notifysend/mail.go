@@ -18,7 +18,6 @@ import (
 	"github.com/wneessen/go-mail/smtp"
 
 	"signalbox/appliance/kit/fault"
-	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/loopback"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/notify"
@@ -74,28 +73,16 @@ func mailTarget(s notify.Settings) string {
 func checkMailSettings(s notify.Settings) (c notify.Checked, err error) {
 	e := mailOf(s)
 	c.Warnings, err = e.check()
-	s["port"], s["security"], s["ca"] = e.Port, e.Security, e.CA
+	s["host"], s["port"], s["security"], s["ca"] = e.Host, e.Port, e.Security, e.CA
+	s["from"], s["to"] = e.From, e.To
 	return c, err
 }
 
 var usualPorts = map[string]int{startTLS: 587, implicitTLS: 465, noTLS: 25}
 
 func (e *mailSettings) check() (warnings []string, err error) {
-	if e.Security == "" {
-		e.Security = startTLS
-	}
-	usual, ok := usualPorts[e.Security]
-	if !ok {
-		return nil, fault.Field("settings.security", "must be starttls, tls or none")
-	}
-	if e.Port == 0 {
-		e.Port = usual
-	}
-	if e.Port < 1 || e.Port > 65535 {
-		return nil, fault.Field("settings.port", "must be 1..65535")
-	}
-	if e.Host == "" || len(e.Host) > 253 || strings.ContainsAny(e.Host, "/@ \t\r\n\x00") {
-		return nil, fault.Field("settings.host", "must be the name or address of a mail server")
+	if err := e.readServer(); err != nil {
+		return nil, err
 	}
 	if e.EHLO != "" && !isFullName(e.EHLO) {
 		return nil, fault.Field("settings.ehlo", "must be a full host name such as signalbox.example.com")
@@ -115,32 +102,13 @@ func (e *mailSettings) check() (warnings []string, err error) {
 	if e.CA, err = checkCA(e.CA, e.Security != noTLS); err != nil {
 		return nil, err
 	}
-	if err := checkMail("settings.from", e.From); err != nil {
+	if err := e.readAddresses(); err != nil {
 		return nil, err
-	}
-	if len(e.To) < 1 || len(e.To) > maxRecipients {
-		return nil, fault.Field("settings.to", "must have 1..%d addresses", maxRecipients)
-	}
-	for _, to := range e.To {
-		if err := checkMail("settings.to", to); err != nil {
-			return nil, err
-		}
 	}
 	if e.Security == noTLS {
 		warnings = append(warnings, "security is none: anyone on the network path to the mail server can read the messages")
 	}
 	return warnings, nil
-}
-
-func checkMail(field, s string) error {
-	a, err := netmail.ParseAddress(s)
-	if err != nil || a.Address != s || len(s) > maxAddress {
-		return fault.Field(field, "must be a plain address such as ops@example.com")
-	}
-	if err := input.BareEmail(s); err != nil {
-		return fault.Field(field, "%v", err)
-	}
-	return nil
 }
 
 var fullName = regexp.MustCompile(`^([A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?\.)+[A-Za-z]([A-Za-z0-9-]*[A-Za-z0-9])?$`)
@@ -153,7 +121,7 @@ func (s *Sender) greeting(e *mailSettings) string {
 	if strings.HasPrefix(own, "localhost.") {
 		own = ""
 	}
-	for _, name := range []string{e.EHLO, own, e.From[strings.LastIndex(e.From, "@")+1:]} {
+	for _, name := range []string{e.EHLO, own, strings.TrimSuffix(e.From[strings.LastIndex(e.From, "@")+1:], ">")} {
 		if isFullName(name) {
 			return name
 		}
@@ -181,10 +149,14 @@ func (s *Sender) sendMail(ctx context.Context, set notify.Settings, m notify.Mes
 	defer end()
 	conn, err := client.DialToSMTPClientWithContext(ctx)
 	if err != nil {
-		return mailError(ctx, "connect to", err)
+		failure := mailError(ctx, "connect to", err)
+		if e.Security != implicitTLS && errors.Is(ctx.Err(), context.DeadlineExceeded) { // such a server waits for the client to begin
+			failure.Msg += "; if its port begins with TLS, set the encryption to TLS (--security tls)"
+		}
+		return failure
 	}
 	t := newTally(&m, "", e.To)
-	if err := handOver(ctx, conn, e.From, t, msg); err != nil {
+	if err := handOver(ctx, conn, msg.GetFrom()[0].Address, t, msg); err != nil {
 		t.stopped(mailError(ctx, "send through", err))
 	} else if conn.UpdateDeadline(quitTimeout) == nil {
 		_ = conn.Quit() // once the server has accepted the message, how it says goodbye is its own affair

@@ -3,9 +3,7 @@ package notifysend
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"maps"
 	"net/url"
 	"slices"
 	"strings"
@@ -84,15 +82,14 @@ func serviceName(set notify.Settings) string {
 
 // openService reads the URL of a channel. Its errors say what the URL must be, and show nothing of it.
 func openService(set notify.Settings) (*address, sendFunc, error) {
-	u, err := url.Parse(set.Text("url"))
-	if err != nil {
-		return nil, nil, errors.New("is not a URL")
-	}
 	name := serviceName(set)
 	svc, ok := services[name]
 	if !ok {
-		return nil, nil, fmt.Errorf("must begin with the name of a service and ://, one of %s",
-			strings.Join(slices.Sorted(maps.Keys(services)), ", "))
+		return nil, nil, errNoService(set.Text("url"))
+	}
+	u, err := url.Parse(set.Text("url"))
+	if err != nil {
+		return nil, nil, fmt.Errorf("is not a URL of the form %s", svc.form)
 	}
 	a := newAddress(u)
 	a.need(u.Scheme == name || svc.wraps)
@@ -107,6 +104,7 @@ func openService(set notify.Settings) (*address, sendFunc, error) {
 }
 
 func checkService(set notify.Settings) (c notify.Checked, err error) {
+	set["url"] = serviceURL(set.Text("url"))
 	if err := checkURLText("settings.url", set.Text("url")); err != nil {
 		return c, err
 	}
@@ -128,8 +126,8 @@ func (s *Sender) sendService(ctx context.Context, set notify.Settings, m notify.
 		return &notify.SendError{Msg: "the URL " + err.Error(), Permanent: true}
 	}
 	name := serviceName(set)
-	d := &delivery{client: client{Sender: s, who: "the service " + name, ca: set.Text("ca"), unverified: a.unverified},
-		url: set.Text("url"), message: m, text: cmp.Or(strings.TrimSpace(m.Text), m.Subject)}
+	d := &delivery{client: client{Sender: s, who: "the service " + name, ca: set.Text("ca"), unverified: a.unverified,
+		plainOption: a.plainOption()}, url: set.Text("url"), message: m, text: cmp.Or(strings.TrimSpace(m.Text), m.Subject)}
 	if services[name].marked {
 		d.text = tame(d.text)
 	}

@@ -34,6 +34,7 @@ func (s *Sender) webhookKind() notify.ChannelKind {
 }
 
 func checkWebhook(w notify.Settings) (c notify.Checked, err error) {
+	w["url"] = strings.TrimSpace(w.Text("url"))
 	if err := checkURLText("settings.url", w.Text("url")); err != nil {
 		return c, err
 	}
