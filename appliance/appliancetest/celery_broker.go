@@ -21,8 +21,11 @@ type CeleryBroker struct {
 	Info atomic.Value // the text of its reply to INFO; "" denies that command
 	// Refuses makes it deny subscriptions, as Redis does to a user without that permission.
 	Refuses atomic.Bool
-	// HasQueue declares the queue celery, which stays empty.
+	// HasQueue declares the queue celery, which holds Depth tasks.
 	HasQueue atomic.Bool
+	Depth    atomic.Int64
+	// IsDown makes it close each connection at its next command.
+	IsDown atomic.Bool
 
 	reportStream
 
@@ -60,12 +63,15 @@ func (b *CeleryBroker) serve(conn net.Conn) {
 		"PSUBSCRIBE": "*3\r\n+psubscribe\r\n+*\r\n:1"}
 	for in := redis.NewConn(conn, 0, 0); ; {
 		command, err := redis.Strings(in.Receive())
-		if err != nil {
+		if err != nil || b.IsDown.Load() {
 			return
 		}
 		reply := cmp.Or(replies[command[0]], b.answer(command), "-NOPERM")
 		if command[0] == "SMEMBERS" && command[1] == "_kombu.binding.celery" && b.HasQueue.Load() {
 			reply = "*1\r\n+celery\x06\x16\x06\x16celery"
+		}
+		if command[0] == "LLEN" && command[1] == "celery" {
+			reply = fmt.Sprint(":", b.Depth.Load())
 		}
 		if command[0] == "INFO" {
 			reply = b.infoReply()
