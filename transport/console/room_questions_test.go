@@ -356,3 +356,36 @@ func TestALeaversQuestionCannotBeApproved(t *testing.T) {
 	r.types(r.olga, "!approve "+q.Code)
 	r.has(1, `room_questions WHERE state = 'withdrawn'`)
 }
+
+func TestAnApprovalStartsNoEditedText(t *testing.T) {
+	t.Parallel()
+	for _, steps := range []string{"edit interrupt approve", "interrupt edit approve", "interrupt approve edit", "approve edit interrupt"} {
+		t.Run(steps, func(t *testing.T) {
+			t.Parallel()
+			r := newQuestionRig(t)
+			r.poll(room.RunPoll{Starting: true})
+			r.say("@bot deploy staging", "")
+			first, _ := r.poll(room.RunPoll{})
+			q := r.ask(first.as, "Deploy?")
+			for step := range strings.FieldsSeq(steps) {
+				switch step {
+				case "edit":
+					r.s.Do("PATCH", "/room-messages/"+first.Message.ID.String(), `{"body":"@bot deploy production"}`, 200, nil)
+				case "approve":
+					r.olga.post(q.path + "/approve").shows()
+				case "interrupt":
+					err := r.bot.Do(t.Context(), "POST", "/agents/"+r.bot.AgentID.String()+"/runs/fail",
+						room.RunReport{ID: first.ID, Reason: room.RunInterrupted}, nil, nil)
+					if err != nil {
+						t.Fatal(err)
+					}
+				}
+			}
+			if second, _ := r.poll(room.RunPoll{}); second.RunInput != nil {
+				t.Fatalf("started %q with question %s", second.Message.Body, second.QuestionID)
+			}
+			r.roomSays("withdrawn")
+			r.has(0, `room_orders WHERE ended_at IS NULL`)
+		})
+	}
+}

@@ -52,6 +52,13 @@ func (t *Timeline) reviseQueued(tx *store.Tx, cast *room.Cast, c *cancellation, 
 	if m == nil || relay.Passive || o.restored || o.isLater() && !it.SentBy(o.Requester) {
 		return t.cancel(tx, c, *o)
 	}
+	approval, err := selectApproval(tx, o.ID)
+	if err != nil {
+		return err
+	}
+	if o.Question != "" || approval != "" { // the question was about the old text
+		return t.cancel(tx, c, *o)
+	}
 	r := newRequest(it, chainOf(cast, o, it), t.presence.RoleHolders(it.RoomNo))
 	r.targeted = o.isHandOff
 	if o.Mode == room.ModeScript {

@@ -63,11 +63,12 @@ func (t *Timeline) QuestionChanged(tx *store.Tx, orderID uuid.UUID) error {
 }
 
 // continueIfAsking is called when an order is about to end. If its run was interrupted, or is a conversation's that has finished, its
-// open questions pass to a new order for the same message. That starts only with an approval.
+// open questions pass to a new order for the same message. That starts only with an approval. After an edit there is
+// none, because it would run a text that the question was not about.
 func (t *Timeline) continueIfAsking(tx *store.Tx, o *order, state room.OrderState, reason room.OrderReason) error {
 	wasInterrupted := reason == room.OrderReason(room.RunInterrupted)
 	hasFinished := state == room.OrderDone && o.Mode == room.ModeConversation
-	if o.State != room.OrderRunning || o.Stopping() || o.archived || !o.Mode.HasRunner() || !wasInterrupted && !hasFinished {
+	if o.State != room.OrderRunning || o.Stopping() || o.Edited || o.archived || !o.Mode.HasRunner() || !wasInterrupted && !hasFinished {
 		return nil
 	}
 	next := order{parentNo: o.parentNo, isHandOff: o.isHandOff}
