@@ -90,18 +90,38 @@ func BenchmarkHistory(b *testing.B) {
 func BenchmarkOrder(b *testing.B) {
 	for _, queued := range []int{0, 200, 2000} {
 		b.Run(fmt.Sprintf("queued=%d", queued), func(b *testing.B) {
-			r := &runRig{rig: newRig(b, timeline.Options{})}
-			r.ann = r.person("Ann")
-			r.bot = r.agent("bot", r.ann)
-			r.in = r.room(room.ChannelPublic, r.ann, r.bot)
-			r.next("")
-			for i := range queued {
-				r.say(r.in, r.ann, fmt.Sprint("@bot waiting ", i))
-			}
+			r := newQueueRig(b, queued)
 			for i := 0; b.Loop(); i++ {
 				r.say(r.in, r.ann, fmt.Sprint("@bot work ", i))
 				r.post(r.replyOf(r.poll(room.RunPoll{TokenHash: fmt.Sprintf("%064d", i)}).Run))
 			}
 		})
 	}
+}
+
+// The console lists a room's open orders whenever it draws the room.
+func BenchmarkOpenOrders(b *testing.B) {
+	for _, queued := range []int{20, 2000} {
+		b.Run(fmt.Sprintf("queued=%d", queued), func(b *testing.B) {
+			r := newQueueRig(b, queued)
+			for b.Loop() {
+				orders, err := r.log.OpenOrders(b.Context(), r.ann, r.in.No)
+				if err != nil || orders[queued-1].Place != queued {
+					b.Fatal(len(orders), err)
+				}
+			}
+		})
+	}
+}
+
+func newQueueRig(b *testing.B, queued int) *runRig {
+	r := &runRig{rig: newRig(b, timeline.Options{})}
+	r.ann = r.person("Ann")
+	r.bot = r.agent("bot", r.ann)
+	r.in = r.room(room.ChannelPublic, r.ann, r.bot)
+	r.next("")
+	for i := range queued {
+		r.say(r.in, r.ann, fmt.Sprint("@bot waiting ", i))
+	}
+	return r
 }

@@ -23,23 +23,28 @@ func OrderByID(tx store.Reader, id uuid.UUID) (room.Order, error) {
 	if err != nil {
 		return room.Order{}, err
 	}
-	return withPlace(tx, &o)
-}
-
-func withPlace(tx store.Reader, o *order) (_ room.Order, err error) {
-	if o.State == room.OrderQueued && o.Hold == room.HoldNone {
-		o.Place, err = selectPlace(tx, o)
+	placed, err := withPlaces(tx, []order{o})
+	if err != nil {
+		return room.Order{}, err
 	}
-	return o.Order, err
+	return placed[0], nil
 }
 
+// withPlaces takes orders oldest first. Each place is counted on from the one before, so a long queue is read once.
 func withPlaces(tx store.Reader, orders []order) ([]room.Order, error) {
 	out := make([]room.Order, len(orders))
-	for i := range orders {
-		var err error
-		if out[i], err = withPlace(tx, &orders[i]); err != nil {
-			return nil, err
+	previous := map[int64]order{} // by agent
+	for i, o := range orders {
+		if o.State == room.OrderQueued && o.Hold == room.HoldNone {
+			before := previous[o.AgentNo]
+			n, err := countQueued(tx, o.AgentNo, before.No, o.No)
+			if err != nil {
+				return nil, err
+			}
+			o.Place = before.Place + n
+			previous[o.AgentNo] = o
 		}
+		out[i] = o.Order
 	}
 	return out, nil
 }

@@ -129,10 +129,11 @@ func selectQueueHead(tx store.Reader, agentNo int64, limit int) ([]order, error)
 	return store.List(tx, scanOrder, queuedOrders+` AND u.room_agent_no = ? AND u.hold = '' ORDER BY u.order_no LIMIT ?`, agentNo, limit)
 }
 
-func selectPlace(tx store.Reader, o *order) (place int, err error) {
+// countQueued counts an agent's orders that wait for their turn, after one number and up to another.
+func countQueued(tx store.Reader, agentNo, afterNo, lastNo int64) (n int, err error) {
 	err = tx.QueryRow(`SELECT count(*) FROM room_orders INDEXED BY room_orders_queued
-		WHERE state = 'queued' AND room_agent_no = ? AND order_no <= ? AND hold = ''`, o.AgentNo, o.No).Scan(&place)
-	return place, err
+		WHERE state = 'queued' AND room_agent_no = ? AND order_no > ? AND order_no <= ? AND hold = ''`, agentNo, afterNo, lastNo).Scan(&n)
+	return n, err
 }
 
 // hasOtherOrderInThread looks among the orders before one, for any other message than the given one.
