@@ -240,7 +240,10 @@ only null, which opens the agent; on a terminal you are asked first.`,
 			case ways > 1:
 				return cli.Usagef("--open, --owner-only and --file exclude each other: an agent has one policy")
 			case open:
-				rules = json.RawMessage(`{"rules":[{"users":"*","agents":"*","guests":false}]}`)
+				var err error
+				if rules, err = json.Marshal(room.OpenPolicy()); err != nil {
+					return err
+				}
 			case ownerOnly:
 				rules = json.RawMessage(`{"rules":[{"users":[],"agents":[],"owner":true}]}`)
 			case file != "":
