@@ -96,7 +96,8 @@ func saidRoutes() []route {
 			about: "Cancel an order and those that it has handed on. Idempotent. A running one has `stopping` until its runner confirms. " +
 				"403 unless the caller requested it, may address the agent, owns it or is an admin."},
 		route{at: "POST /room-orders/{id:uuid}/resume", id: "resumeOrder", op: noInput[shape.OrderDetail]((*API).resumeOrder),
-			about: "Let a paused order go on, or confirm one. Idempotent. 403 unless the caller requested it; 409 if it has ended."},
+			about: "Let a paused order go on, or confirm one. Idempotent. 403 unless the caller requested or paused it; " +
+				"if no user requested it, whoever may address the agent can. 409 if it has ended."},
 		route{at: "POST /room-orders/{id:uuid}/repeat", id: "repeatOrder", op: noInput[shape.OrderDetail]((*API).repeatOrder),
 			about: "Run an order again. Returns a new order of the caller's for the same message. 403 unless the caller may address " +
 				"the agent; 409 while the message has an open order for it."},

@@ -101,7 +101,8 @@ func mayCancel(cast *room.Cast, by room.Actor, o *room.Order) bool {
 	return o.RequestedBy(by) || mayStop(cast, by, o.AgentNo)
 }
 
-// mayResume leaves a held order to its requester, and to whoever has paused it. If the requester is no person, anybody who could give the order decides.
+// mayResume leaves a held order to its requester, and to whoever has paused it. If the requester is no person,
+// anybody who could give the order decides.
 func mayResume(cast *room.Cast, by room.Actor, o *room.Order) bool {
 	hasPaused := o.Hold == room.HoldPaused && o.PausedByNo == by.No
 	return isHeldForRequester(o) && (o.RequestedBy(by) || hasPaused || o.Requester.Kind != room.KindPerson && mayAddress(cast, by, o.AgentNo))
