@@ -92,11 +92,13 @@ func (s *scene) judge(tx store.Reader, m *room.Member, r *request) (v verdict, e
 		return v, err
 	}
 	v.isOrder, v.holder = true, r.chain.requester()
-	if unread, err := r.unreadReply(tx, a); err != nil || unread != nil {
-		if err == nil {
-			v.hold, v.holder = room.HoldPaused, unread.Requester
-		}
+	unread, err := r.unreadReply(tx, a)
+	switch {
+	case err != nil:
 		return v, err
+	case unread != nil:
+		v.hold, v.holder = room.HoldPaused, unread.Requester
+		return v, nil
 	}
 	v.hold, err = s.holdFor(tx, a, r, inOrdersThread)
 	return v, err
