@@ -5,9 +5,11 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/agent/task/records"
 	"signalbox/appliance/agent/task/retry"
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/kit/redact"
+	"signalbox/appliance/kit/sliced"
 	"signalbox/store"
 )
 
@@ -38,19 +40,47 @@ func (r *rig) succeedOthers(n int) {
 	r.clock.Advance(time.Second)
 }
 
-func TestABulkRetrySeesResendsAtBothEndsOfALongOutage(t *testing.T) {
+func (r *rig) indexTasks() {
+	service := testkit.Must(records.New(r.db, records.Options{RetentionDays: 1}))
+	testkit.Must(sliced.Run(r.t.Context(), service.IndexTasks))
+}
+
+func TestAResendIsFoundAmongAnyNumberOfTasks(t *testing.T) {
+	t.Parallel()
+	call := func(args ...any) object { return object{"args": args, "kwargs": object{}} }
+	r := newRig(t)
+	r.failWith("first", call(7001, "a"))
+	r.succeedOthers(9000)
+	for i, id := range []string{"equal", "keyword", "longer", "shorter", "other", "changed"} {
+		r.failWith(id, call(7002+i, "a"))
+	}
+	r.succeedOthers(9000)
+	r.failWith("equal-again", call(7002, "a"))
+	r.failWith("keyword-again", object{"args": []any{7003}, "kwargs": object{"kind": "a"}})
+	r.failWith("longer-again", call(7004, "a", true))
+	r.failWith("shorter-again", call(7005))
+	r.failWith("other-again", call(7006, "b"))
+	r.failWith("changed-again", call(1))
+	r.exec(`UPDATE tasks SET state = 'success' WHERE task_id LIKE '%-again'`)
+	r.succeedOthers(9000)
+	r.failWith("last", call(7009, "a"))
+	r.expectPlanned("", "first other changed last")
+	r.indexTasks()
+	r.expectPlanned("", "first other changed last")
+	r.exec(`UPDATE tasks SET args = '[7007,"a"]' WHERE task_id = 'changed-again'`)
+	r.expectPlanned("", "first other last")
+}
+
+func TestAResendIsFoundAmongManyEqualTasks(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
-	r.failWith("first", order(7001))
-	r.succeedOthers(4000)
-	r.failWith("first-again", order(7001))
+	r.failWith("failed", order(7001))
+	r.failWith("other", order(7002))
 	r.succeedOthers(9000)
-	r.failWith("late", order(7002))
-	r.failWith("late-again", order(7002))
-	r.exec(`UPDATE tasks SET state = 'success' WHERE task_id LIKE '%-again'`)
-	r.succeedOthers(2000)
-	r.failWith("last", order(7003))
-	r.expectPlanned("", "last")
+	r.exec(`UPDATE tasks SET (name, args, kwargs) = (SELECT name, args, kwargs FROM tasks WHERE task_id = 'failed')
+		WHERE task_no BETWEEN 5000 AND 6000`)
+	r.indexTasks()
+	r.expectPlanned("", "other")
 }
 
 func TestTasksThatAllLookAlikeAreAllRetried(t *testing.T) {

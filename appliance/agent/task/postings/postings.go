@@ -30,23 +30,32 @@ func AppendWord(chunks []Chunk, hash uint32, tasks []int64) []Chunk {
 	return chunks
 }
 
-// FindWord returns a word's tasks. complete is false if any task may have it: it is common, or the chunk is malformed.
-func FindWord(chunk []byte, hash uint32) (tasks []int64, complete bool) {
+// EachWord calls fn with each word and its tasks, which it must not keep. It returns false if the chunk is malformed.
+func EachWord(chunk []byte, fn func(hash uint32, tasks []int64)) bool {
 	d := decoder{rest: chunk}
-	for at := int64(0); len(d.rest) > 0 && at <= int64(hash); {
-		at += d.next()
+	var hash uint32
+	var tasks []int64
+	for ; len(d.rest) > 0; tasks = tasks[:0] {
+		hash += uint32(d.next())
 		var task int64
 		for left := d.next(); left > 0 && !d.malformed; left-- {
 			task += d.next()
-			if at == int64(hash) {
-				tasks = append(tasks, task)
-			}
+			tasks = append(tasks, task)
 		}
-		if at == int64(hash) {
-			return tasks, len(tasks) > 0 && !d.malformed
-		}
+		fn(hash, tasks)
 	}
-	return nil, !d.malformed
+	return !d.malformed
+}
+
+// FindWord returns a word's tasks. complete is false if any task may have it: it is common, or the chunk is malformed.
+func FindWord(chunk []byte, hash uint32) (tasks []int64, complete bool) {
+	isCommon := false
+	isWhole := EachWord(chunk, func(at uint32, listed []int64) {
+		if at == hash {
+			tasks, isCommon = append(tasks, listed...), len(listed) == 0
+		}
+	})
+	return tasks, isWhole && !isCommon
 }
 
 // Run is a task with its run time, which is 0 if it has none.

@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/task/postings"
+	"signalbox/appliance/agent/task/retry"
 	"signalbox/appliance/agent/task/words"
 	"signalbox/store"
 )
@@ -206,7 +207,8 @@ func (b *segmentBuilder) add(t *indexedTask) {
 	b.lastActiveAt = task.Later(b.lastActiveAt, t.activeAt)
 	b.addLabel(lastActive, t.state, postings.Run{Task: offset, RuntimeMS: t.activeAt.UnixMicro()})
 	b.text = t.appendWords(b.text[:0])
-	for hash := range b.text.Hashes() {
+	keys := retry.IndexKeys(t.name, []byte(t.json[0]), []byte(t.json[1]))
+	for _, hash := range slices.AppendSeq(keys, b.text.Hashes()) {
 		b.occurrences = append(b.occurrences, uint64(hash)<<32|uint64(b.tasks))
 	}
 	b.offsets = append(b.offsets, offset)

@@ -94,10 +94,20 @@ func (s signature) contains(other signature) bool {
 // identifiesWork reports whether that many tasks with these values are probably one piece of work. Beside a masked value, only
 // something with a digit can be an id: the address is what tells two mails with one template apart.
 func (s signature) identifiesWork(sends int) bool {
-	if s.isMasked() {
-		return sends <= maxMaskedSends && slices.ContainsFunc(s.values, digits.MatchString)
+	if sends > s.maxSends() {
+		return false
 	}
-	return sends <= maxSends && slices.ContainsFunc(s.values, func(v string) bool { return v != "null" && v != "true" && v != "false" })
+	if s.isMasked() {
+		return slices.ContainsFunc(s.values, digits.MatchString)
+	}
+	return slices.ContainsFunc(s.values, func(v string) bool { return v != "null" && v != "true" && v != "false" })
+}
+
+func (s signature) maxSends() int {
+	if s.isMasked() {
+		return maxMaskedSends
+	}
+	return maxSends
 }
 
 // isMasked also knows the asterisks that applications put into argsrepr.

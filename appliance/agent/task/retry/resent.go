@@ -3,7 +3,6 @@ package retry
 import (
 	"bytes"
 	"encoding/json"
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -64,6 +63,11 @@ type call struct {
 	origin      *call // the task that its application sent, which retries have led to this one; see selectFailedCall
 }
 
+func (c *call) setArguments(args, kwargs []byte) {
+	positional, named := inCommonForm(args), inCommonForm(kwargs)
+	c.arguments, c.signature = positional+" "+named, signatureOf(positional, named)
+}
+
 // isLive reports whether the task has done its work or is still to do it.
 func (c call) isLive() bool { return !c.failed && !c.isVoid && !c.isEndless }
 
@@ -93,82 +97,39 @@ func (c call) isDistinctive() bool {
 
 type taskName struct{ engine, name string }
 
-// span is a project's tasks between two ids, both included.
-type span struct{ from, to uuid.UUID }
-
-func (s span) has(id uuid.UUID) bool { return byID(s.from, id) <= 0 && byID(id, s.to) <= 0 }
+func byName(calls []call) map[taskName][]call {
+	groups := map[taskName][]call{}
+	for _, c := range calls {
+		key := taskName{c.Engine, c.name}
+		groups[key] = append(groups[key], c)
+	}
+	return groups
+}
 
 func byID(a, b uuid.UUID) int { return bytes.Compare(a[:], b[:]) }
 
-// merged joins the spans that overlap.
-func merged(spans []span) (out []span) {
-	slices.SortFunc(spans, func(a, b span) int { return byID(a.from, b.from) })
-	for _, s := range spans {
-		if last := len(out) - 1; last < 0 || !out[last].has(s.from) {
-			out = append(out, s)
-		} else if !out[last].has(s.to) {
-			out[last].to = s.to
-		}
-	}
-	return out
-}
-
-// spansNear has, for each name, the tasks around the origin of its first failed call and around its last, and the project's newest.
-func spansNear(tx store.Reader, projectNo int64, byName map[taskName][]call) (map[taskName][]span, error) {
-	newest, err := selectIDBefore(tx, projectNo, uuid.Max, maxLaterCalls)
-	spans := map[taskName][]span{}
-	names := map[uuid.UUID][]taskName{}
-	for name, failed := range byName {
-		first := slices.MinFunc(failed, func(a, b call) int { return byArrival(*a.origin, *b.origin) }).origin.id
-		for _, id := range []uuid.UUID{first, slices.MaxFunc(failed, byArrival).id} {
-			names[id] = append(names[id], name)
-		}
-		spans[name] = []span{{slices.MaxFunc([]uuid.UUID{first, newest}, byID), uuid.Max}}
-	}
-	var around span
-	var servesUpTo uuid.UUID
-	for _, id := range slices.SortedFunc(maps.Keys(names), byID) {
-		if err == nil && byID(id, servesUpTo) > 0 {
-			around, servesUpTo, err = selectSpanAround(tx, projectNo, id)
-		}
-		for _, name := range names[id] {
-			spans[name] = append(spans[name], around)
-		}
-	}
-	return spans, err
-}
-
 // FindResent compares those of a project's tasks that failed or were lost with the other tasks of their name.
 func FindResent(tx store.Reader, targets ...Target) (map[Target]Resend, error) {
-	byName := map[taskName][]call{}
+	var failed []call
 	for _, target := range targets {
 		c, err := selectFailedCall(tx, target)
 		if store.NoRowIsZero(err) != nil {
 			return nil, err
 		}
 		if c.failed && !c.hasRetry && len(c.values) > 0 {
-			key := taskName{c.Engine, c.name}
-			byName[key] = append(byName[key], c)
+			failed = append(failed, c)
 		}
 	}
-	if len(byName) == 0 {
+	if len(failed) == 0 {
 		return nil, nil
 	}
-	spans, err := spansNear(tx, targets[0].ProjectNo, byName)
+	twins, err := selectTwins(tx, failed)
 	if err != nil {
 		return nil, err
 	}
-	numbers, err := selectNumbersIn(tx, targets[0].ProjectNo, spans)
-	if err != nil {
-		return nil, err
-	}
-	resent := map[Target]Resend{}
-	for name, failed := range byName {
-		nearby, err := selectCalls(tx, numbers[name])
-		if err != nil {
-			return nil, err
-		}
-		latest, lookalikes := latestByArguments(nearby), spellingsOf(nearby)
+	resent, others := map[Target]Resend{}, byName(twins)
+	for name, failed := range byName(failed) {
+		latest, lookalikes := latestByArguments(others[name]), spellingsOf(others[name])
 		for _, c := range failed {
 			if later, ok := latest[c.arguments]; ok && (byArrival(later, c) > 0 || lookalikes.hasEqualSinceOrigin(c)) {
 				resent[c.Target] = Resent

@@ -1,7 +1,6 @@
 package retry
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -11,9 +10,10 @@ import (
 	"signalbox/store"
 )
 
-// How many of a project's tasks are at least compared with the first and the last failed one of a name.
 const (
-	maxLaterCalls   = 5000
+	// maxLaterCalls is how many of a project's tasks are read where the search index cannot help.
+	maxLaterCalls = 5000
+	// maxEarlierCalls is how far back a twin is looked for that was still under way when the failed task was sent.
 	maxEarlierCalls = 1000
 )
 
@@ -28,8 +28,7 @@ func scanCall(row *store.Row) (c call, err error) {
 	err = row.Scan(&c.ProjectNo, &c.Engine, &c.TaskID, &c.id, &c.name, &args, &kwargs, &c.createdAt, &c.finishedAt,
 		&c.failed, &c.hasRetry, &c.isVoid, &c.isEndless, &c.isCancelled, &c.isRetry)
 	c.isVoid = c.isVoid || c.isCancelled
-	positional, named := inCommonForm(args), inCommonForm(kwargs)
-	c.arguments, c.signature = positional+" "+named, signatureOf(positional, named)
+	c.setArguments(args, kwargs)
 	return c, err
 }
 
@@ -62,63 +61,49 @@ func selectFailedCall(tx store.Reader, t Target) (call, error) {
 	return c, err
 }
 
-// selectSpanAround returns the tasks to compare with one, and the last task for which they are enough too.
-func selectSpanAround(tx store.Reader, projectNo int64, id uuid.UUID) (s span, servesUpTo uuid.UUID, err error) {
-	const later = `coalesce((SELECT id FROM tasks WHERE project_no = ?1 AND id >= ?2 ORDER BY id LIMIT 1 OFFSET `
-	err = tx.QueryRow(`SELECT `+later+`?3), ?5), `+later+`?3 + ?4), ?5)`, projectNo, id, maxEarlierCalls, maxLaterCalls, uuid.Max).
-		Scan(&servesUpTo, &s.to)
-	if err == nil {
-		s.from, err = selectIDBefore(tx, projectNo, id, maxEarlierCalls)
+// selectTwins returns the tasks that may be the same work as the failed calls, and some others of their names.
+func selectTwins(tx store.Reader, failed []call) ([]call, error) {
+	search, first := newTwinSearch(tx, failed...), uuid.Max
+	search.samples = map[string]uuid.UUID{}
+	for _, c := range failed {
+		search.samples[c.name] = c.origin.id
+		first = slices.MinFunc([]uuid.UUID{first, c.origin.id}, byID)
 	}
-	return s, servesUpTo, err
-}
-
-// selectIDBefore goes back so many tasks from an id. It returns uuid.Nil if there are fewer.
-func selectIDBefore(tx store.Reader, projectNo int64, id uuid.UUID, tasks int) (before uuid.UUID, err error) {
-	err = tx.QueryRow(`SELECT id FROM tasks WHERE project_no = ? AND id < ? ORDER BY id DESC LIMIT 1 OFFSET ?`, projectNo, id, tasks-1).Scan(&before)
-	return before, store.NoRowIsZero(err)
-}
-
-// selectNumbersIn finds the tasks of each name in that name's spans. No index has the name, and an outage makes many names fail
-// at once, so what their spans share is read once.
-func selectNumbersIn(tx store.Reader, projectNo int64, spans map[taskName][]span) (map[taskName][]int64, error) {
-	var all []span
-	var names []string
-	for name, own := range spans {
-		all, names = append(all, own...), append(names, name.name)
+	var after uuid.UUID
+	err := tx.QueryRow(`SELECT id FROM tasks WHERE project_no = ? AND id < ? ORDER BY id DESC LIMIT 1 OFFSET ?`,
+		search.projectNo, first, maxEarlierCalls).Scan(&after)
+	if store.NoRowIsZero(err) != nil {
+		return nil, err
 	}
-	list, err := store.JSONText(names)
-	numbers := map[taskName][]int64{}
-	for _, s := range merged(all) {
-		err = cmp.Or(err, store.Each(tx, func(row *store.Row) error {
-			var no int64
-			var id uuid.UUID
-			var name taskName
-			err := row.Scan(&no, &id, &name.engine, &name.name)
-			if slices.ContainsFunc(spans[name], func(own span) bool { return own.has(id) }) {
-				numbers[name] = append(numbers[name], no)
-			}
-			return err
-		}, `SELECT task_no, id, engine, name FROM tasks WHERE project_no = ? AND id BETWEEN ? AND ?
-			AND +name IN (SELECT value FROM json_each(?))`, projectNo, s.from, s.to, list))
+	numbers, err := search.numbersAfter(after)
+	if err != nil {
+		return nil, err
 	}
-	return numbers, err
-}
-
-func selectCalls(tx store.Reader, numbers []int64) ([]call, error) {
+	names, err := store.JSONText(search.names)
+	if err != nil {
+		return nil, err
+	}
 	q := task.Numbered(numbers)
+	q.And(`+t.name IN (SELECT value FROM json_each(?))`, names)
 	return store.All(tx, scanCall, q.Text(sqlCall), q.Args...)
 }
 
 // selectCallsDuring lists the calls like c that have arrived since a bulk retry began, except those that it has made.
 func selectCallsDuring(tx store.Reader, c call, parentNo int64) ([]call, error) {
-	return store.All(tx, scanCall, sqlCall+`WHERE t.task_no IN (SELECT task_no FROM tasks WHERE project_no = ?1 AND id > coalesce(
-		(SELECT id FROM (SELECT id, created_at FROM tasks WHERE project_no = ?1 ORDER BY id DESC LIMIT ?2)
-		WHERE created_at <= (SELECT issued_at FROM commands WHERE command_no = ?3) LIMIT 1), x'') ORDER BY id DESC LIMIT ?2)
-		AND +t.engine = ?4 AND +t.name = ?5 AND instr(coalesce(t.args, '') || coalesce(t.kwargs, ''), ?6) > 0
-		AND NOT EXISTS (SELECT 1 FROM task_retries x INDEXED BY task_retries_by_new_task CROSS JOIN commands k ON k.command_no = x.command_no
-		WHERE x.project_no = ?1 AND x.engine = t.engine AND x.new_task_id = t.task_id AND k.parent_no = ?3)`,
-		c.ProjectNo, maxLaterCalls, parentNo, c.Engine, c.name, c.clue())
+	var began time.Time
+	if err := tx.QueryRow(`SELECT issued_at FROM commands WHERE command_no = ?`, parentNo).Scan(&began); err != nil {
+		return nil, err
+	}
+	numbers, err := newTwinSearch(tx, c).numbersAfter(task.FirstID(began))
+	if err != nil {
+		return nil, err
+	}
+	q := task.Numbered(numbers)
+	q.And(`+t.created_at > ? AND +t.engine = ? AND +t.name = ? AND instr(coalesce(t.args, '') || coalesce(t.kwargs, ''), ?) > 0`,
+		began, c.Engine, c.name, c.clue())
+	q.And(`NOT EXISTS (SELECT 1 FROM task_retries x INDEXED BY task_retries_by_new_task CROSS JOIN commands k ON k.command_no = x.command_no
+		WHERE x.project_no = t.project_no AND x.engine = t.engine AND x.new_task_id = t.task_id AND k.parent_no = ?)`, parentNo)
+	return store.All(tx, scanCall, q.Text(sqlCall), q.Args...)
 }
 
 // selectSuccessesSince lists those of the call itself, and of the calls like it that arrived next after a time.
