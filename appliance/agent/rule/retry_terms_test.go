@@ -190,7 +190,7 @@ func TestHiddenArgumentsAreNotStoredBeforeTheAgentNamesTheRetry(t *testing.T) {
 		"by the agent": {"task_name": "pay", "args": []any{1, "Tr0ub4dor"}, "kwargs": object{}},
 		"by events":    {"task_name": "pay", "args": "(1, 'Tr0ub4dor')", "kwargs": "{}"},
 	}
-	for _, argsrepr := range []string{"(%d, '***')", "(%d, <hidden>)", "order %d"} {
+	for _, argsrepr := range []string{"(%d, '***')", "(%d, <hidden>)", "order %d", "(%d,)"} {
 		for source, report := range reports {
 			for _, isConfirmed := range []bool{true, false} {
 				t.Run(fmt.Sprint(argsrepr, " ", source, " ", isConfirmed), func(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/agent/task"
+	"signalbox/appliance/agent/task/words"
 	"signalbox/appliance/kit/redact"
 	"signalbox/store"
 )
@@ -44,7 +45,7 @@ func PassOnHiddenArguments(tx *store.Tx, projectNo int64, engineName, retryID st
 			value = []byte(MaskedArguments)
 		}
 		replaced := celerysText // the agent masks the retry as it masked the original
-		if value[0] == '"' {
+		if isText(value) {
 			replaced = anyReport
 		}
 		if err := replaceArguments(tx, head.No, field, value, replaced); err != nil {
@@ -54,17 +55,54 @@ func PassOnHiddenArguments(tx *store.Tx, projectNo int64, engineName, retryID st
 	return nil
 }
 
-// Unnamed has, by task name, the hidden arguments of the tasks whose rebuilt retry an agent may have sent and has not named yet. Until
+// Unnamed has, by task name, the arguments of the tasks whose rebuilt retry an agent may have sent and has not named yet. Until
 // it does, any task of that name may be the retry.
-type Unnamed map[string][]Arguments
+type Unnamed map[string]*originals
 
-// MayReveal reports whether a task's arguments may be the real values of such a retry. Other tasks of that name come from their
-// sender, who hides them in the same way.
+// originals are the arguments that are known only as text, which may be the sender's.
+type originals struct {
+	hidden []Arguments // with a placeholder
+	plain  [][]uint32  // the words of the others, from which the sender may have left something out
+}
+
+func (u Unnamed) add(name string, a Arguments) {
+	if !isText(a.Args) && !isText(a.Kwargs) {
+		return
+	}
+	if u[name] == nil {
+		u[name] = &originals{}
+	}
+	if o := u[name]; len(signsOfHiding(a.Args))+len(signsOfHiding(a.Kwargs)) > 0 {
+		o.hidden = append(o.hidden, a)
+	} else {
+		o.plain = append(o.plain, wordsOf(a.Args, a.Kwargs))
+	}
+}
+
+// MayReveal reports whether a task's arguments may be the real values of such a retry: they lack the placeholders that the sender
+// puts into other tasks of that name, or they show all that an original shows, and more.
 func (u Unnamed) MayReveal(name string, args, kwargs []byte) bool {
-	return len(u[name]) > 0 && !slices.ContainsFunc(u[name], func(original Arguments) bool {
+	o := u[name]
+	if o == nil {
+		return false
+	}
+	if len(o.hidden) > 0 && !slices.ContainsFunc(o.hidden, func(original Arguments) bool {
 		return isHiddenLike(original.Args, args) && isHiddenLike(original.Kwargs, kwargs)
+	}) {
+		return true
+	}
+	shown := wordsOf(args, kwargs)
+	isMissing := func(word uint32) bool { return !slices.Contains(shown, word) }
+	return slices.ContainsFunc(o.plain, func(original []uint32) bool {
+		return len(original) < len(shown) && !slices.ContainsFunc(original, isMissing)
 	})
 }
+
+func wordsOf(args, kwargs []byte) []uint32 {
+	return slices.Collect(words.Text(nil).AppendJSON(string(args)).AppendJSON(string(kwargs)).Hashes())
+}
+
+func isText(stored []byte) bool { return bytes.HasPrefix(stored, []byte(`"`)) }
 
 func isHiddenLike(original, other []byte) bool {
 	signs := signsOfHiding(other)
@@ -77,7 +115,7 @@ const celeryCutsAt = 1000
 // signsOfHiding returns what shows that stored arguments are a sender's text, and not the one that Celery makes of the values.
 func signsOfHiding(stored []byte) []string {
 	var text string
-	if !bytes.HasPrefix(stored, []byte(`"`)) || json.Unmarshal(stored, &text) != nil {
+	if !isText(stored) || json.Unmarshal(stored, &text) != nil {
 		return nil
 	}
 	if strings.IndexAny(text, "([{") != 0 {

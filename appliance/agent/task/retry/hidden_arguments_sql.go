@@ -57,9 +57,7 @@ func SelectUnnamed(tx store.Reader, projectNo int64) (Unnamed, error) {
 		if err := row.Scan(&isOld, &name, &a.Args, &a.Kwargs); err != nil || isOld {
 			return cmp.Or(err, store.ErrStop)
 		}
-		if len(signsOfHiding(a.Args))+len(signsOfHiding(a.Kwargs)) > 0 {
-			unnamed[name] = append(unnamed[name], a)
-		}
+		unnamed.add(name, a)
 		return nil
 	}, sqlUnnamed, projectNo, tx.Now().Add(-retryReportedWithin))
 }
