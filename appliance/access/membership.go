@@ -170,6 +170,10 @@ func (d *Directory) RemoveMembership(ctx context.Context, who Principal, person 
 		if err := mayTake(tx, taker, m); err != nil {
 			return err
 		}
+		if m.source != "" {
+			return fault.New(fault.Conflict, "%s has this role from a group at the identity provider, so it would return at their next sign-in: "+
+				"take them out of that group, give them a lower role here, or disable the user", m.Email)
+		}
 		if err := deleteMembership(tx, m.no); err != nil {
 			return err
 		}

@@ -102,7 +102,8 @@ func newMembersRemoveCommand(opts *membersOptions) *cobra.Command {
 		Use:   "remove PERSON",
 		Short: "Remove a role from a user and their API keys",
 		Long: `Remove a role from a user and their API keys, at once. Their other memberships stay, also with --all-projects, which
-removes only the one for all projects. To block a user entirely, use signalbox users disable.`,
+removes only the one for all projects. To block a user entirely, use signalbox users disable.
+With single sign-on, their groups decide again at their next sign-in.`,
 		Example: `  signalbox members remove ben@example.com --project payments
   signalbox members remove ada@example.com --all-projects --json`,
 		Args:              cobra.ExactArgs(1),
