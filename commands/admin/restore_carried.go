@@ -30,8 +30,11 @@ func sayCarried(o *cli.Options, c recovery.Carryover) {
 	if c.Incomplete != nil || len(c.Admins) > 0 {
 		o.Out.Say("the server needs attention until you have reviewed access and run `signalbox db review`")
 	}
-	o.Out.Say("schedules, rules, policies and bridges run as in the backup from the start, also those that you have changed or deleted since")
+	o.Out.Say("schedules, rules and policies run as in the backup, also those that you have changed or deleted since, unless you have disabled them")
+	if len(c.Undone) > 0 {
+		o.Out.Say("these changes are undone, except for what is carried over; repeat what you still want:")
+	}
 	for _, change := range c.Undone {
-		o.Out.Say("also undone, so repeat it if it is still wanted: %s %s (%s)", change.Action, cli.OneLine(change.Target), cli.Moment(change.At))
+		o.Out.Say("  %s %s (%s)", change.Action, cli.OneLine(change.Target), cli.Moment(change.At))
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"crypto/ed25519"
 	"io"
 	"net/url"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +12,8 @@ import (
 	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/config"
+	"signalbox/appliance/ops/recovery"
+	"signalbox/store"
 	"signalbox/transport/api/shape"
 )
 
@@ -181,6 +184,7 @@ func TestSSOGroupsGiveRoles(t *testing.T) {
 	r.try(in("ops")).is(403, "allowed domains or groups")
 	ada := r.signIn(in("staff", "dev", "ops"))
 	wantRoles("operator,admin")
+	r.Do("DELETE", "/projects/shop/memberships/ada@example.org", nil, 409, nil)
 	r.Do("POST", "/projects/shop/memberships", claims{"person": "ada@example.org", "role": "admin"}, 200, nil)
 	r.signIn(in("staff", "dev"))
 	wantRoles("viewer,admin")
@@ -197,6 +201,24 @@ func TestSSOGroupsGiveRoles(t *testing.T) {
 	r.try(in("dev")).is(403, "allowed domains or groups")
 	ada.wantSignedIn(false)
 	wantRoles("admin")
+}
+
+func TestARestoreGivesNoAccessBackThroughSSO(t *testing.T) {
+	t.Parallel()
+	r := newSSORig(t, func(c *config.Config) { c.OIDC.Roles = []config.GroupRole{{Group: "ops", Role: "admin"}} })
+	lowered, left := userClaims("ada", "groups", []string{"ops"}), userClaims("ben", "groups", []string{"ops"})
+	r.signIn(userClaims("cy", "groups", []string{"ops"}))
+	r.signIn(lowered)
+	backup := filepath.Join(t.TempDir(), "backup.db")
+	r.Do("POST", "/backup", claims{"path": backup}, 200, nil)
+	r.signIn(left)
+	r.Do("POST", r.userPath("ben")+"/disable", nil, 200, nil)
+	r.Do("POST", "/memberships", claims{"person": "ada@example.org", "role": "viewer"}, 200, nil)
+	r.Stop()
+	testkit.Must(store.Restore(t.Context(), backup, r.DatabasePath(), r.Now(), new(recovery.Carryover).Apply))
+	r.Restart()
+	r.try(left).is(403, "disabled")
+	r.signIn(lowered).get("/people").is(403)
 }
 
 func TestSSOUsersSignInAgain(t *testing.T) {

@@ -1,6 +1,10 @@
 package recovery
 
-import "signalbox/appliance/room"
+import (
+	"slices"
+
+	"signalbox/appliance/room"
+)
 
 // A carryRule takes one kind of change from the database "former" into "main". Either may have any released schema, since a
 // rollback migrates nothing, so needs names the columns without which there is nothing to carry.
@@ -32,9 +36,10 @@ const (
 	// sqlDaemon are the columns that a daemon cannot be without.
 	sqlDaemon = `id, name, role, software, major, minor, negotiated_minor, limits, generation, generation_used, instance_id, state_epoch,
 		epoch_since, first_epoch, online, registered_at, last_seen_at, created_at, forgotten_at`
+	sqlPerson = `person_no, id, kind, name, email, password_hash, role, sessions_after, disabled_at, created_at, updated_at`
 )
 
-var carryRules = append(accessRules, messageRules...)
+var carryRules = slices.Concat(accessRules, switchRules, messageRules)
 
 var accessRules = []carryRule{
 	{"revoked API key", "revoked API keys", "", `UPDATE main.api_keys AS x SET revoked_at = f.revoked_at FROM former.api_keys f
@@ -56,6 +61,9 @@ var accessRules = []carryRule{
 		ON CONFLICT (id) DO UPDATE SET forgotten_at = excluded.forgotten_at, online = 0
 		WHERE forgotten_at IS NULL AND excluded.forgotten_at > registered_at` + returning("daemon")},
 
+	// One who joined after the backup is carried over too, or single sign-on would give them a new account.
+	{"disabled user", "disabled users", "", `INSERT OR IGNORE INTO main.people (` + sqlPerson + `)
+		SELECT ` + sqlPerson + ` FROM former.people WHERE CONTINUES AND disabled_at IS NOT NULL` + returning("person")},
 	{"", "", "people.suspension", `UPDATE main.people AS x SET suspension = f.suspension FROM former.people f
 		WHERE` + sqlNewer + `AND f.disabled_at IS NOT NULL`},
 	{"disabled user", "disabled users", "", `UPDATE main.people AS x SET disabled_at = f.disabled_at FROM former.people f
@@ -84,6 +92,9 @@ var accessRules = []carryRule{
 		FROM former.memberships f WHERE f.person_no = x.person_no AND f.project_no IS x.project_no AND x.created_at <= KNOWN
 		AND (CONTINUES OR f.updated_at > x.updated_at) AND f.role NOT IN (x.role, 'admin') AND x.role <> 'viewer'` +
 		returningPerson("memberships", sqlProjectOfRole)},
+	// A role that was given by hand overrides the provider's groups.
+	{"", "", "memberships.source", `UPDATE main.memberships AS x SET source = '' FROM former.memberships f
+		WHERE f.person_no = x.person_no AND f.project_no IS x.project_no AND x.created_at <= KNOWN AND f.source = '' AND f.role = x.role`},
 
 	{"replaced key of a room agent", "replaced keys of room agents", "", `UPDATE main.room_agents AS x SET key_hash = f.key_hash, key_set_at = f.key_set_at
 		FROM former.room_agents f WHERE f.id = x.id AND (CONTINUES OR f.key_set_at > x.key_set_at) AND f.key_hash <> x.key_hash` +

@@ -90,7 +90,7 @@ func copySignIns(f former) error {
 	if !f.continues {
 		return nil
 	}
-	const known = `person_no IN (SELECT person_no FROM main.people)`
+	const known = `person_no IN (SELECT person_no FROM main.people JOIN former.people USING (person_no, id))`
 	_, err := f.run(carryRule{needs: "second_factors.sealed",
 		statement: `DELETE FROM main.second_factors WHERE person_no NOT IN (SELECT person_no FROM former.second_factors)`})
 	return cmp.Or(err, f.copyRows("REPLACE", "second_factors", known), // which deletes the old recovery codes

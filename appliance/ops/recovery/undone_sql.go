@@ -24,7 +24,8 @@ const otherChanges = `'schedule.created', 'schedule.enabled', 'rule.created', 'c
 const notUndone = `'api_key.revoked', 'api_key.narrowed', 'agent.token.revoked', 'registration_key.revoked', 'invitation.revoked',
 	'person.disabled', 'person.password.set', 'person.recovery_codes.renewed', 'person.two_factor.disabled', 'person.sso.unlinked',
 	'person.sessions.ended', 'session.ended', 'membership.revoked', 'room_agent.rotated', 'room_agent.handed_over', 'room_grant.revoked',
-	'room.agent_removed', 'room.person_removed', 'room_message.deleted', 'room_message.edited', 'bridge.message.deleted'`
+	'room.agent_removed', 'room.person_removed', 'room_message.deleted', 'room_message.edited', 'bridge.message.deleted',
+	'bridge.unpaired', 'schedule.disabled', 'rule.disabled', 'archive.policy.disable'`
 
 // sqlTarget prefers a name to an ID, and adds whom or what the change was about. Every released schema has these tables.
 const sqlTarget = `coalesce(metadata ->> 'name', metadata ->> 'target_id',

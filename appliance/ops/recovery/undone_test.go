@@ -29,7 +29,7 @@ func TestARestoreNamesWhatWillRunAsBefore(t *testing.T) {
 	record("schedule.triggered", "billing")
 	record("schedule.deleted", "billing")
 	record("bridge.guests.set", "team")
-	record("archive.policy.disable", "move")
+	record("archive.policy.update", "move")
 	user, server := access.Principal{ID: "local"}, access.Principal{Kind: "sweep"}
 	for _, p := range []access.Principal{user, server} { // the server only repeats a user's cancel
 		testkit.NoError(t, db.Update(t.Context(), "test", func(tx *store.Tx) error {
@@ -44,7 +44,7 @@ func TestARestoreNamesWhatWillRunAsBefore(t *testing.T) {
 	for _, c := range carried.Undone {
 		got = append(got, c.Action+" "+c.Target)
 	}
-	want := []string{"schedule.deleted billing", "bridge.guests.set team", "archive.policy.disable move", "command.issue.cancel_task celery:void"}
+	want := []string{"schedule.deleted billing", "bridge.guests.set team", "archive.policy.update move", "command.issue.cancel_task celery:void"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
