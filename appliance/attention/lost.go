@@ -204,7 +204,7 @@ func (v survey) endOfLoss(x notify.Subject) (notify.Ending, error) {
 	if s, err := watch.AwaitingVerdict(v.tx, x.ProjectNo); err != nil || s.Tasks > 0 {
 		return notKnownYet, err
 	}
-	ending := removed("", "Each lost task has been heard of again, retried, cancelled or deleted.")
+	ending := removed("", "Each lost task has been heard of again, retried, cancelled or deleted, or its outcome is now unknown.")
 	steps, err := watch.RetriedLostSteps(v.tx, x.ProjectNo, x.Links["worker"], v.tx.Now().Add(-overFor))
 	if steps.Steps > 0 {
 		ending.Title = "lost tasks were retried; " + steps.Summary()

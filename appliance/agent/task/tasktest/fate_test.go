@@ -258,6 +258,16 @@ func TestWhatBecomesOfASilentWorker(t *testing.T) {
 			d.pass(2 * time.Minute)
 			d.want("why", d.summary("t"), "It is lost: its worker w aborted it.")
 		}, "queue mail, " + lost}, // it was the only worker
+		"it was killed before the server was restarted, and returns with an agent": {func(d *world) {
+			d.w.starts("t")
+			d.w.dies()
+			d.pass(2 * time.Minute)
+			d.stopServer(func() {})
+			d.pass(time.Minute)
+			d.boot("w", 99).beat(2)
+			d.pass(2 * time.Minute)
+			d.wantTasks("the gap came too late to hide its end", "t orphaned | usual success")
+		}, "w missed_heartbeats, " + lost + ", t was lost on worker w"},
 		"it was killed and restarted before the server was": {func(d *world) {
 			d.w.starts("t")
 			d.restarts()

@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"cmp"
 	"time"
 
 	"signalbox/appliance/agent"
@@ -71,6 +72,8 @@ func (m Mark) departed(reason string, p process, now time.Time) Mark {
 		reason = NotActive
 	case p.end == agent.EndShutdown:
 		reason = workerShutDown
+	case m.Reason == WorkerGone && !m.LostAt.IsZero(): // it was lost already, so a later gap in Celery's events cannot hide its end
+		now = cmp.Or(m.missingAt, m.LostAt)
 	}
 	return m.Missing(reason, now)
 }

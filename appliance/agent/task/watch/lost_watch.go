@@ -199,7 +199,8 @@ func (w *LossWatch) agentFor(tx store.Reader, t *MarkedTask) (uuid.UUID, error) 
 // gapHidingEnd returns a gap in which the task may have had an ordinary end; nil if there is none.
 func (t *MarkedTask) gapHidingEnd(tx store.Reader) (*task.Gap, error) {
 	gap, err := history.GapOf(tx, t.projectNo, t.Steps())
-	if gap == nil || t.Mark.Reason == Aborted || t.Mark.Reason == WorkerGone && t.Mark.missingAt.Before(gap.Since) {
+	hasDied := t.Mark.Reason == WorkerGone || t.Mark.Reason == WorkerRestarted
+	if gap == nil || t.Mark.Reason == Aborted || hasDied && t.Mark.missingAt.Before(gap.Since) {
 		return nil, err
 	}
 	return gap, err
