@@ -54,6 +54,16 @@ func agentAlive(tx store.Reader, agentNo int64) (revoked, archived bool, err err
 	return revoked, archived, err
 }
 
+// workersLackTask reports whether the agent's online workers list their tasks, and none has the task's name or has received the task.
+func workersLackTask(tx store.Reader, a Agent, engine, taskID string) (lacks bool, err error) {
+	err = tx.QueryRow(`SELECT max(known.value = t.name OR w.name IS t.worker_name) IS 0 FROM tasks t
+		CROSS JOIN agent_workers s ON s.agent_no = ?1 CROSS JOIN workers w ON w.project_no = t.project_no AND w.slot_no = s.agent_worker_no
+		CROSS JOIN json_each(w.report, '$.tasks') known
+		WHERE t.project_no = ?2 AND t.engine = ?3 AND t.task_id = ?4 AND s.state = 'online' AND w.state = 'online' AND w.engine = t.engine`,
+		a.No, a.ProjectNo, engine, taskID).Scan(&lacks)
+	return lacks, err
+}
+
 // selectTask finds what a retry tells the agent of the task it retries.
 func selectTask(tx store.Reader, projectNo int64, engine, taskID string) (t Task, err error) {
 	var args, kwargs *string

@@ -186,7 +186,7 @@ func (c *Commands) issue(tx *store.Tx, p access.Principal, d *draft, target Agen
 	if err := cmp.Or(d.refuseSecondRetry(tx, target.ProjectNo), d.refusal); err != nil {
 		return Issued{}, err
 	}
-	if err := d.refuseEmptyPool(tx, target.ProjectNo); err != nil {
+	if err := cmp.Or(d.refuseEmptyPool(tx, target.ProjectNo), d.refuseOtherApplication(tx, target)); err != nil {
 		return Issued{}, err
 	}
 	sealed := d.req.Sealed

@@ -25,8 +25,9 @@ const WhenArgumentsAreKept = "Celery keeps a task's arguments only with a result
 	"ignore_result, until result_expires; for a task that has not ended, such as a lost one, it also needs task_track_started = True"
 
 // LacksArguments reports whether an agent's error says that it queued nothing because the original arguments are gone.
+// The agent looks for the task's name in the same place, and first.
 func LacksArguments(errText string) bool {
-	return strings.Contains(errText, "did not store the original arguments")
+	return strings.Contains(errText, "did not store the original arguments") || strings.Contains(errText, "could not resolve task name")
 }
 
 // argumentsAreMasked replaces the agent's error, which blames result_extended even where that is on. LacksArguments holds for it.

@@ -36,6 +36,21 @@ func (d *draft) chooseMethod(tx store.Reader, projectNo int64) (terms retry.Term
 	return terms, nil
 }
 
+// refuseOtherApplication keeps a retry from an agent that may use another broker. Given the arguments, any agent would queue it.
+func (d *draft) refuseOtherApplication(tx store.Reader, target Agent) error {
+	root := d.doc.Root()
+	if d.spec.Name != "retry_task" || root.Get("override_args").IsAbsent() || isTrue(root.Get(action.FieldRebuild)) {
+		return nil
+	}
+	engineName, taskID := action.Engine(root), stringOf(root.Get("task_id"))
+	if lacks, err := workersLackTask(tx, target, engineName, taskID); err != nil || !lacks {
+		return err
+	}
+	return fault.New(fault.Conflict, "%s:%s was not retried: no worker of agent %s has registered that task, so it may use another broker. "+
+		"Name another agent with --agent, or add --rebuild (API: rebuild) to send it all the same", engineName, taskID, target.Name).
+		With("error", RetryRefused)
+}
+
 // refuseRebuiltInBulk keeps the one command with which an agent rebuilds many Celery tasks from those that must not be rebuilt.
 func refuseRebuiltInBulk(tx store.Reader, cmd Command) error {
 	if cmd.Action != "bulk_retry" || cmd.RetryEngine != engine.Celery {

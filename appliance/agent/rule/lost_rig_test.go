@@ -27,6 +27,7 @@ type workerProcess struct {
 	name, slot string
 	bootedAt   time.Time
 	active     []object
+	registered []string
 	acksLate   bool
 	gone       bool
 }
@@ -94,7 +95,7 @@ func (c *celery) run(d time.Duration) {
 func (c *celery) heartbeat(w *workerProcess) {
 	c.process = w.slot
 	details := object{"stats": object{"pid": 1, "uptime": int(c.clock.Now().Sub(w.bootedAt).Seconds())}, "active": w.active,
-		"conf": object{"task_acks_late": w.acksLate}}
+		"registered": w.registered, "conf": object{"task_acks_late": w.acksLate}}
 	text := testkit.Must(json.Marshal(object{w.name: details}))
 	c.send(task.FrameHeartbeat, "h", object{"last_flush_at": c.clock.Now(), "adapter_health": object{"celery.worker_details": string(text)}})
 }
