@@ -88,4 +88,5 @@ func (t Terms) Refusal(s State) string {
 }
 
 // ExactRetryNeeds is the advice for a project that has no exact retries.
-const ExactRetryNeeds = "An exact retry needs `import signalbox_celery` in the worker before the task fails, and `signalbox brokers set --control`"
+const ExactRetryNeeds = "An exact retry needs `import signalbox_celery` in the worker before the task fails " +
+	"(`signalbox workers module` prints it), and control of the broker (`signalbox brokers set --control`)"
