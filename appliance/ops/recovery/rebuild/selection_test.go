@@ -21,3 +21,14 @@ func TestOnlyARequestedTimeIsReportedAsOutOfReach(t *testing.T) {
 		}
 	}
 }
+
+func TestABackupFromTheFutureIsNamedWhenItIsPassedOver(t *testing.T) {
+	now := time.Now()
+	var said []any
+	r := run{Options: Options{Now: now, Say: func(_ string, args ...any) { said = append(said, args[0]) }}}
+	r.Source = Source{Kind: Offsite, At: now.Add(-time.Hour)}
+	r.nameLaterBackups([]Source{{Kind: Offsite, Name: "older", At: now.Add(-2 * time.Hour)}, {Kind: Offsite, Name: "ahead", At: now.Add(72 * time.Hour)}})
+	if len(said) != 1 || said[0] != "ahead" {
+		t.Errorf("named %q", said)
+	}
+}

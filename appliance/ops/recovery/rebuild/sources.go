@@ -108,6 +108,7 @@ func (r *run) fetchSelected(ctx context.Context) (string, error) {
 		r.Source = s
 		r.noteDamagedManifests()
 		r.nameOlderReplica(copies[i:])
+		r.nameLaterBackups(copies[i+1:])
 		if err == nil {
 			r.Source.MissingAttachments, err = r.completeAttachments(ctx, file, backups)
 		}
@@ -140,6 +141,15 @@ func (r *run) noteDamagedManifests() {
 	for _, b := range r.catalog.Backups {
 		if b.Problem != "" && r.Selection == (Selection{}) && b.ID > r.Source.At.UTC().Format(stampLayout) {
 			r.Unusable = append(r.Unusable, "off-site backup "+b.ID)
+		}
+	}
+}
+
+// nameLaterBackups reports those that were made under a clock that was ahead. They are tried last, but may have the newest data.
+func (r *run) nameLaterBackups(untried []Source) {
+	for _, s := range untried {
+		if s.Kind != Litestream && s.abandonedBy == nil && s.At.After(r.Source.At) && s.At.After(r.Now) {
+			r.Say("warning: not using %s: it is dated in the future, so a clock was wrong. It may be newer; --backup %s takes it", s.Name, s.id())
 		}
 	}
 }
