@@ -82,8 +82,7 @@ func (tx *Tx) Refresh(r *Refresher, value any, args ...any) (found bool, err err
 // It replaces one that still waits under the same key, which must be comparable.
 func (tx *Tx) ExecLazily(key any, query string, args ...any) error {
 	if !tx.isLazy {
-		_, err := tx.Exec(query, args...)
-		return err
+		return tx.Do(query, args...)
 	}
 	before := tx.bytes
 	args = slices.Clone(tx.bind(args))

@@ -77,12 +77,12 @@ func (l *lazyWrites) latest(key lazyKey, stored any) any {
 
 func (l *lazyWrites) store(tx *Tx) error {
 	for _, v := range l.values {
-		if _, err := tx.Exec(v.by.store, v.value, v.row, v.over); err != nil {
+		if err := tx.Do(v.by.store, v.value, v.row, v.over); err != nil {
 			return err
 		}
 	}
 	for _, s := range l.statements {
-		if _, err := tx.Exec(s.query, s.args...); err != nil {
+		if err := tx.Do(s.query, s.args...); err != nil {
 			l.dropStatements()
 			return err
 		}

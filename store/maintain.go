@@ -74,7 +74,7 @@ func (db *DB) Vacuum(ctx context.Context) (shrunk bool, err error) {
 
 // vacuumSlice returns how many unused pages are left.
 func vacuumSlice(tx *Tx, pages int) (left int64, err error) {
-	if _, err := tx.Exec(fmt.Sprintf("PRAGMA incremental_vacuum(%d)", pages)); err != nil {
+	if err := tx.Do(fmt.Sprintf("PRAGMA incremental_vacuum(%d)", pages)); err != nil {
 		return 0, err
 	}
 	err = tx.QueryRow("PRAGMA freelist_count").Scan(&left)

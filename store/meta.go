@@ -18,14 +18,12 @@ func Meta(r Reader, key string) (value []byte, err error) {
 
 // SetMeta keeps a value in table meta.
 func SetMeta(tx *Tx, key string, value []byte) error {
-	_, err := tx.Exec(sqlSetMeta, key, value)
-	return err
+	return tx.Do(sqlSetMeta, key, value)
 }
 
 // DeleteMeta removes a value from table meta, if it is there.
 func DeleteMeta(tx *Tx, key string) error {
-	_, err := tx.Exec(`DELETE FROM meta WHERE key = ?`, key)
-	return err
+	return tx.Do(`DELETE FROM meta WHERE key = ?`, key)
 }
 
 // MetaJSON reads what SetMetaJSON has kept; the zero value if there is none.

@@ -90,6 +90,12 @@ func (tx *Tx) Exec(query string, args ...any) (Result, error) {
 	return Result{rows: n, id: id}, nil
 }
 
+// Do is Exec for a statement whose result does not matter.
+func (tx *Tx) Do(query string, args ...any) error {
+	_, err := tx.Exec(query, args...)
+	return err
+}
+
 // AfterCommit has fn called once the transaction is durable, before Update returns, in commit order and in the order of the
 // calls. It runs on the writer's goroutine: it must not block, and must not call Update. It is not called when the
 // transaction fails, nor when the outcome of its COMMIT is unknown: it is for what claims that the change happened, such as

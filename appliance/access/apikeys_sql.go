@@ -57,19 +57,17 @@ func insertAPIKey(tx *store.Tx, k APIKey, hash string) error {
 	if err != nil {
 		return err
 	}
-	_, err = tx.Exec(`INSERT INTO api_keys (id, name, prefix, key_hash, role, scopes, project_no, created_by, created_at,
+	return tx.Do(`INSERT INTO api_keys (id, name, prefix, key_hash, role, scopes, project_no, created_by, created_at,
 		expires_at, person_no)
 		VALUES (?,?,?,?,?,?,(SELECT project_no FROM projects WHERE id = ?),?,?,?,(SELECT person_no FROM people WHERE id = ?))`,
 		k.ID, k.Name, k.Prefix, hash, string(k.Role), scopes, nullID(k.ProjectID), k.CreatedBy, k.CreatedAt,
 		store.TimeOrNull(k.ExpiresAt), k.PersonID)
-	return err
 }
 
 // TouchAPIKey moves the key's last use to now unless it is after notBefore already.
 func TouchAPIKey(tx *store.Tx, id uuid.UUID, notBefore time.Time) error {
-	_, err := tx.Exec(`UPDATE api_keys SET last_used_at = ? WHERE id = ? AND (last_used_at IS NULL OR last_used_at <= ?)`,
+	return tx.Do(`UPDATE api_keys SET last_used_at = ? WHERE id = ? AND (last_used_at IS NULL OR last_used_at <= ?)`,
 		tx.Now(), id, notBefore)
-	return err
 }
 
 // revokeAPIKey revokes a live key and reports whether it was live.
@@ -95,8 +93,7 @@ func apiKeysMadeBy(tx *store.Tx, maker uuid.UUID) ([]uuid.UUID, error) {
 
 // setAPIKeyMaker has a key count as made by the principal.
 func setAPIKeyMaker(tx *store.Tx, id uuid.UUID, maker string) error {
-	_, err := tx.Exec(`UPDATE api_keys SET created_by = ? WHERE id = ?`, maker, id)
-	return err
+	return tx.Do(`UPDATE api_keys SET created_by = ? WHERE id = ?`, maker, id)
 }
 
 // setRoomKeysMaker has the live registration keys that a key made count as made by the principal, and returns their ids.

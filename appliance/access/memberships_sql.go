@@ -66,17 +66,14 @@ func anotherAdmin(tx store.Reader, except int64) (found bool, err error) {
 }
 
 func insertMembership(tx *store.Tx, personNo, projectNo int64, role Role, source string) error {
-	_, err := tx.Exec(`INSERT INTO memberships (person_no, project_no, role, created_at, updated_at, source) VALUES (?,?,?,?,?,?)`,
+	return tx.Do(`INSERT INTO memberships (person_no, project_no, role, created_at, updated_at, source) VALUES (?,?,?,?,?,?)`,
 		personNo, store.OrNull(projectNo), string(role), tx.Now(), tx.Now(), source)
-	return err
 }
 
 func setMembershipRole(tx *store.Tx, no int64, role Role, source string) error {
-	_, err := tx.Exec(`UPDATE memberships SET role = ?, source = ?, updated_at = ? WHERE membership_no = ?`, string(role), source, tx.Now(), no)
-	return err
+	return tx.Do(`UPDATE memberships SET role = ?, source = ?, updated_at = ? WHERE membership_no = ?`, string(role), source, tx.Now(), no)
 }
 
 func deleteMembership(tx *store.Tx, no int64) error {
-	_, err := tx.Exec(`DELETE FROM memberships WHERE membership_no = ?`, no)
-	return err
+	return tx.Do(`DELETE FROM memberships WHERE membership_no = ?`, no)
 }

@@ -81,12 +81,11 @@ func UpdateProject(tx *store.Tx, p Project) error {
 	if err != nil {
 		return err
 	}
-	_, err = tx.Exec(`UPDATE projects SET slug = ?, name = ?, description = ?, environment = ?, timezone = ?,
+	return tx.Do(`UPDATE projects SET slug = ?, name = ?, description = ?, environment = ?, timezone = ?,
 		retention_days = ?, is_active = ?, default_scheduler_owner = ?, allowed_schedulers = ?, updated_at = ?,
 		retention_follows_server = ? WHERE project_no = ?`,
 		p.Slug, p.Name, p.Description, p.Environment, p.Timezone, p.RetentionDays, p.IsActive,
 		p.DefaultSchedulerOwner, allowed, p.UpdatedAt, p.RetentionFollowsServer, p.No)
-	return err
 }
 
 // JSONList encodes a list; nil is the empty list.

@@ -42,28 +42,26 @@ func SetSlotOnline(tx *store.Tx, agentNo int64, id uuid.UUID, h Hello) error {
 		role = &h.WorkerRole
 	}
 	now := tx.Now()
-	_, err := tx.Exec(`INSERT INTO agent_workers (id, agent_no, worker_id, role, framework, pid, started_at, state,
+	return tx.Do(`INSERT INTO agent_workers (id, agent_no, worker_id, role, framework, pid, started_at, state,
 		last_seen_at, last_connect_at, created_at, updated_at) VALUES (?,?,?,?,?,?,?,'online',?,?,?,?)
 		ON CONFLICT (agent_no, worker_id) DO UPDATE SET role = excluded.role, framework = excluded.framework,
 		pid = excluded.pid, started_at = excluded.started_at, state = 'online', end_reason = NULL, last_seen_at = excluded.last_seen_at,
 		last_connect_at = excluded.last_connect_at, updated_at = excluded.updated_at`,
 		id, agentNo, h.WorkerID, role, h.Framework, h.WorkerPID, store.TimeOrNull(h.WorkerStartedAt), now, now, now, now)
-	return err
 }
 
 // setSlotOffline ends a slot unless another connection than that of connectedAt has it.
 func setSlotOffline(tx *store.Tx, agentNo int64, worker string, connectedAt time.Time, why EndReason) error {
-	_, err := tx.Exec(`UPDATE agent_workers SET state = 'offline', end_reason = ?, updated_at = ?
+	return tx.Do(`UPDATE agent_workers SET state = 'offline', end_reason = ?, updated_at = ?
 		WHERE agent_no = ? AND worker_id = ? AND state = 'online' AND last_connect_at = ?`,
 		string(why), tx.Now(), agentNo, worker, connectedAt)
-	return err
 }
 
 // setAllSlotsOffline ends every slot and returns how many were online. The time to reconnect starts now, also for the slots that
 // the last run ended itself.
 func setAllSlotsOffline(tx *store.Tx) (int, error) {
 	const restart = `UPDATE agent_workers SET state = 'offline', end_reason = 'server_restart', updated_at = ? WHERE `
-	if _, err := tx.Exec(restart+`end_reason = 'server_restart'`, tx.Now()); err != nil {
+	if err := tx.Do(restart+`end_reason = 'server_restart'`, tx.Now()); err != nil {
 		return 0, err
 	}
 	res, err := tx.Exec(restart+`state = 'online'`, tx.Now())
@@ -84,7 +82,7 @@ func anySlotExpired(tx store.Reader, heardBefore, restartedBefore time.Time) (fo
 
 // expireSlots ends the slots that have missed their heartbeats or their time to reconnect, and returns how many.
 func expireSlots(tx *store.Tx, heardBefore, restartedBefore time.Time) (int, error) {
-	_, err := tx.Exec(`UPDATE agent_workers SET last_seen_at = ?1 WHERE state = 'online' AND last_seen_at > ?1`, tx.Now())
+	err := tx.Do(`UPDATE agent_workers SET last_seen_at = ?1 WHERE state = 'online' AND last_seen_at > ?1`, tx.Now())
 	if err != nil {
 		return 0, err
 	}

@@ -184,7 +184,7 @@ func RevokeAgent(tx *store.Tx, agentNo int64) (bool, error) {
 	if err != nil || res.RowsAffected() == 0 {
 		return false, err
 	}
-	_, err = tx.Exec(`UPDATE agent_workers SET state = 'offline', end_reason = 'revoked', updated_at = ?
+	err = tx.Do(`UPDATE agent_workers SET state = 'offline', end_reason = 'revoked', updated_at = ?
 		WHERE agent_no = ? AND (state = 'online' OR end_reason = 'server_restart')`, now, agentNo)
 	return true, err
 }
@@ -224,16 +224,14 @@ func setInventory(tx *store.Tx, agentNo int64, i Inventory) error {
 			return err
 		}
 	}
-	_, err = tx.Exec(`UPDATE agents SET engine_adapters = ?, scheduler_adapters = ?, capabilities = ?, updated_at = ? WHERE agent_no = ?`,
+	return tx.Do(`UPDATE agents SET engine_adapters = ?, scheduler_adapters = ?, capabilities = ?, updated_at = ? WHERE agent_no = ?`,
 		engines, schedulers, caps, tx.Now(), agentNo)
-	return err
 }
 
 // setAgentOffline ends an agent's presence unless its last connection is another than that of connectedAt.
 func setAgentOffline(tx *store.Tx, agentNo int64, connectedAt time.Time) error {
-	_, err := tx.Exec(`UPDATE agents SET state = 'offline', offline_since = ?, updated_at = ?
+	return tx.Do(`UPDATE agents SET state = 'offline', offline_since = ?, updated_at = ?
 		WHERE agent_no = ? AND state <> 'offline' AND last_connect_at = ?`, tx.Now(), tx.Now(), agentNo, connectedAt)
-	return err
 }
 
 var stillOnline = store.NewRefresher("agents", "last_seen_at", `agent_no = ?2 AND state = 'online'`+inActiveProject)
@@ -254,15 +252,14 @@ func setAgentFeatures(tx *store.Tx, agentNo int64, features []string) error {
 	if err != nil {
 		return err
 	}
-	_, err = tx.Exec(`UPDATE agents SET runtime_features = ?, updated_at = ? WHERE agent_no = ? AND revoked_at IS NULL`,
+	return tx.Do(`UPDATE agents SET runtime_features = ?, updated_at = ? WHERE agent_no = ? AND revoked_at IS NULL`,
 		text, tx.Now(), agentNo)
-	return err
 }
 
 // setSilentOffline ends the presence of at most limit agents last heard before the time. Who is said to be heard in the
 // future is heard now: its silence counts from here.
 func setSilentOffline(tx *store.Tx, before time.Time, limit int) (int, error) {
-	if _, err := tx.Exec(`UPDATE agents SET last_seen_at = ? WHERE state = 'online' AND last_seen_at > ?`, tx.Now(),
+	if err := tx.Do(`UPDATE agents SET last_seen_at = ? WHERE state = 'online' AND last_seen_at > ?`, tx.Now(),
 		tx.Now()); err != nil {
 		return 0, err
 	}

@@ -53,11 +53,10 @@ func insertAudit(tx *store.Tx, r *Row) error {
 	if r.ProjectNo != 0 {
 		project = &r.ProjectNo
 	}
-	_, err := tx.Exec(`INSERT INTO audit_log (audit_no, event_id, project_no, user_id, action, target_type, target_id, result,
+	return tx.Do(`INSERT INTO audit_log (audit_no, event_id, project_no, user_id, action, target_type, target_id, result,
 		outcome, metadata, source_ip, user_agent, occurred_at, key_id, mac) VALUES (?,?,?,?,?,?,?,?,?,?,?,?,?,?,?)`,
 		r.No, r.EventID, project, r.UserID, r.Action, r.TargetType, r.TargetID, r.Result,
 		r.Outcome, string(r.Metadata), r.SourceIP, r.UserAgent, r.At, r.KeyID, r.Mac)
-	return err
 }
 
 // SelectRows returns up to limit rows above number after, oldest first.

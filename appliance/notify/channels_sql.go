@@ -48,23 +48,20 @@ func lastDied(tx store.Reader, channelNo int64) (died bool, err error) {
 
 // insertChannel stores a new channel.
 func insertChannel(tx *store.Tx, c Channel) error {
-	_, err := tx.Exec(`INSERT INTO notification_channels (id, project_no, name, kind, target, sealed, is_enabled, created_at,
+	return tx.Do(`INSERT INTO notification_channels (id, project_no, name, kind, target, sealed, is_enabled, created_at,
 		updated_at, settings_by) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`, c.ID, c.ProjectNo, c.Name, string(c.Kind), c.Target, c.Sealed, c.IsEnabled,
 		c.CreatedAt, c.UpdatedAt, c.SettingsBy)
-	return err
 }
 
 // updateChannel stores what of a channel can change.
 func updateChannel(tx *store.Tx, c Channel) error {
-	_, err := tx.Exec(`UPDATE notification_channels SET name = ?, target = ?, sealed = ?, is_enabled = ?, updated_at = ?, settings_by = ?
+	return tx.Do(`UPDATE notification_channels SET name = ?, target = ?, sealed = ?, is_enabled = ?, updated_at = ?, settings_by = ?
 		WHERE channel_no = ?`, c.Name, c.Target, c.Sealed, c.IsEnabled, c.UpdatedAt, c.SettingsBy, c.No)
-	return err
 }
 
 // deleteChannel removes a channel, its place in rules and its messages.
 func deleteChannel(tx *store.Tx, no int64) error {
-	_, err := tx.Exec(`DELETE FROM notification_channels WHERE channel_no = ?`, no)
-	return err
+	return tx.Do(`DELETE FROM notification_channels WHERE channel_no = ?`, no)
 }
 
 // ChannelsPostingIn names the enabled channels that post in a room, as "project/name".

@@ -35,10 +35,9 @@ func putEntry(tx *store.Tx, e *entry) error {
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "encode a case")
 	}
-	_, err = tx.Exec(`REPLACE INTO notification_cases (channel_no, condition, key, incident_id, is_open, stage, notified_at, notification_no,
+	return tx.Do(`REPLACE INTO notification_cases (channel_no, condition, key, incident_id, is_open, stage, notified_at, notification_no,
 		is_lost, facts) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
 		e.channelNo, e.Condition, e.Key, e.incident, e.isOpen, e.stage, e.at, e.messageNo, e.isLost, string(text))
-	return err
 }
 
 // deleteEntry keeps one whose last word has yet to arrive, so that the channel gets it when it works again.
@@ -58,8 +57,7 @@ func markLost(tx *store.Tx, channelNo int64) (bool, error) {
 
 // unmarkLost is for a dead message that is sent again by hand.
 func unmarkLost(tx *store.Tx, channelNo, messageNo int64) error {
-	_, err := tx.Exec(`UPDATE notification_cases SET is_lost = 0 WHERE channel_no = ? AND notification_no = ?`, channelNo, messageNo)
-	return err
+	return tx.Do(`UPDATE notification_cases SET is_lost = 0 WHERE channel_no = ? AND notification_no = ?`, channelNo, messageNo)
 }
 
 // canSend reports whether a rule and a channel that were in the index a moment ago are still there and enabled.
@@ -70,8 +68,7 @@ func canSend(tx store.Reader, ruleNo, channelNo int64) (found bool, err error) {
 }
 
 func deleteRestored(tx *store.Tx) error {
-	_, err := tx.Exec(`DELETE FROM meta WHERE key = ?`, restoreUnreported)
-	return err
+	return tx.Do(`DELETE FROM meta WHERE key = ?`, restoreUnreported)
 }
 
 func selectListeners(tx store.Reader) ([]listener, error) {

@@ -71,28 +71,25 @@ func insertNotification(tx *store.Tx, n *Notification, ruleNo, channelNo int64) 
 // updateNotification stores state, attempts, next attempt, error, end and who was reached of a message that is still pending.
 // One that was given up while it was on its way is changed only when it arrived.
 func updateNotification(tx *store.Tx, n Notification) error {
-	_, err := tx.Exec(`UPDATE notifications SET state = ?1, attempts = ?2, next_attempt_at = ?3, last_error = ?4, ended_at = ?5, reached = ?7
+	return tx.Do(`UPDATE notifications SET state = ?1, attempts = ?2, next_attempt_at = ?3, last_error = ?4, ended_at = ?5, reached = ?7
 		WHERE notification_no = ?6 AND (state = 'pending' OR state = 'dead' AND ?1 = 'delivered')`, string(n.State), n.Attempts,
 		store.TimeOrNull(n.NextAttemptAt), n.LastError, store.TimeOrNull(n.EndedAt), n.No, strings.Join(n.Reached, " "))
-	return err
 }
 
 // channelFailed notes a further failure of a channel that had so many, and when it is tried again. Nothing changes
 // when the channel was resumed meanwhile.
 func channelFailed(tx *store.Tx, channelNo int64, failures int, retryAt time.Time) error {
-	_, err := tx.Exec(`UPDATE notification_channels SET failures = ?2 + 1, retry_at = ?3 WHERE channel_no = ?1 AND failures = ?2`,
+	return tx.Do(`UPDATE notification_channels SET failures = ?2 + 1, retry_at = ?3 WHERE channel_no = ?1 AND failures = ?2`,
 		channelNo, failures, retryAt)
-	return err
 }
 
 // resumeChannel ends the pause of a channel; with all, the pauses of its messages too, and the oldest goes first.
 func resumeChannel(tx *store.Tx, channelNo int64, all bool) error {
-	_, err := tx.Exec(`UPDATE notification_channels SET failures = 0, retry_at = NULL WHERE channel_no = ? AND failures > 0`, channelNo)
+	err := tx.Do(`UPDATE notification_channels SET failures = 0, retry_at = NULL WHERE channel_no = ? AND failures > 0`, channelNo)
 	if err != nil || !all {
 		return err
 	}
-	_, err = tx.Exec(sqlResume, channelNo, tx.Now())
-	return err
+	return tx.Do(sqlResume, channelNo, tx.Now())
 }
 
 const sqlResume = `UPDATE notifications INDEXED BY notifications_due SET next_attempt_at = min(created_at, ?2)
@@ -100,8 +97,7 @@ const sqlResume = `UPDATE notifications INDEXED BY notifications_due SET next_at
 
 // expireNotifications gives up the pending messages of a channel whose time is over; those that were never tried for the reason.
 func expireNotifications(tx *store.Tx, channelNo int64, reason string) error {
-	_, err := tx.Exec(sqlExpire, channelNo, tx.Now(), reason)
-	return err
+	return tx.Do(sqlExpire, channelNo, tx.Now(), reason)
 }
 
 const sqlExpire = `UPDATE notifications INDEXED BY notifications_due
@@ -117,13 +113,12 @@ func reviveNotification(tx *store.Tx, no int64, expires time.Time) (bool, error)
 
 // silenceProject gives up the pending messages of a project, and forgets its events.
 func silenceProject(tx *store.Tx, projectNo int64, reason string) error {
-	if _, err := tx.Exec(`DELETE FROM notification_events WHERE event ->> 'project_no' = ?`, projectNo); err != nil {
+	if err := tx.Do(`DELETE FROM notification_events WHERE event ->> 'project_no' = ?`, projectNo); err != nil {
 		return err
 	}
-	_, err := tx.Exec(`UPDATE notifications SET state = 'dead', next_attempt_at = NULL, last_error = ?, ended_at = ?
+	return tx.Do(`UPDATE notifications SET state = 'dead', next_attempt_at = NULL, last_error = ?, ended_at = ?
 		WHERE channel_no IN (SELECT channel_no FROM notification_channels WHERE project_no = ?) AND state = 'pending'`, reason, tx.Now(),
 		projectNo)
-	return err
 }
 
 const sqlEndPending = `UPDATE notifications SET state = 'dead', next_attempt_at = NULL, last_error = ?, ended_at = ?
@@ -131,11 +126,10 @@ const sqlEndPending = `UPDATE notifications SET state = 'dead', next_attempt_at 
 
 // endPending gives up the pending messages of a channel, and forgets its events.
 func endPending(tx *store.Tx, channelNo int64, reason string) error {
-	if _, err := tx.Exec(`DELETE FROM notification_events WHERE channel_no = ?`, channelNo); err != nil {
+	if err := tx.Do(`DELETE FROM notification_events WHERE channel_no = ?`, channelNo); err != nil {
 		return err
 	}
-	_, err := tx.Exec(sqlEndPending, reason, tx.Now(), channelNo)
-	return err
+	return tx.Do(sqlEndPending, reason, tx.Now(), channelNo)
 }
 
 const sqlPrune = `DELETE FROM notifications WHERE notification_no IN
@@ -149,9 +143,9 @@ func pruneNotifications(tx *store.Tx, before time.Time, limit int) (int, error) 
 
 // boundWaits brings forward the messages and channels that are due after the latest time, since the clock was set back.
 func boundWaits(tx *store.Tx, latest time.Time) error {
-	_, err := tx.Exec(`UPDATE notifications SET next_attempt_at = ? WHERE state = 'pending' AND next_attempt_at > ?`, tx.Now(), latest)
+	err := tx.Do(`UPDATE notifications SET next_attempt_at = ? WHERE state = 'pending' AND next_attempt_at > ?`, tx.Now(), latest)
 	if err == nil {
-		_, err = tx.Exec(`UPDATE notification_channels SET retry_at = ? WHERE retry_at > ?`, tx.Now(), latest)
+		err = tx.Do(`UPDATE notification_channels SET retry_at = ? WHERE retry_at > ?`, tx.Now(), latest)
 	}
 	return err
 }
@@ -234,27 +228,25 @@ const sqlLater = ` notification_subjects s CROSS JOIN notification_subjects l
 // recipients lack holds nothing back, or the others would wait for those.
 func queueBehindEarlier(tx *store.Tx, channelNo, messageNo int64, cases []CaseID) error {
 	for _, id := range cases {
-		_, err := tx.Exec(`INSERT OR IGNORE INTO notification_subjects (channel_no, subject, notification_no) VALUES (?, ?, ?)`,
+		err := tx.Do(`INSERT OR IGNORE INTO notification_subjects (channel_no, subject, notification_no) VALUES (?, ?, ?)`,
 			channelNo, id.String(), messageNo)
 		if err != nil {
 			return err
 		}
 	}
-	_, err := tx.Exec(`UPDATE notifications SET next_attempt_at = max(next_attempt_at, coalesce((SELECT max(earlier.next_attempt_at)
+	return tx.Do(`UPDATE notifications SET next_attempt_at = max(next_attempt_at, coalesce((SELECT max(earlier.next_attempt_at)
 		FROM notification_subjects s CROSS JOIN notification_subjects e ON e.channel_no = s.channel_no AND e.subject = s.subject
 		CROSS JOIN notifications earlier ON earlier.notification_no = e.notification_no
 		WHERE s.notification_no = ?1 AND earlier.state = 'pending' AND earlier.reached = ''), 0))
 		WHERE notification_no = ?1 AND state = 'pending'`, messageNo)
-	return err
 }
 
 // holdBackLater keeps the later messages about the same cases behind one whose next attempt is at the time.
 func holdBackLater(tx *store.Tx, messageNo int64, until time.Time) error {
-	_, err := tx.Exec(`WITH RECURSIVE behind (no) AS (SELECT ?1 UNION SELECT later.notification_no FROM behind CROSS JOIN`+sqlLater+`
+	return tx.Do(`WITH RECURSIVE behind (no) AS (SELECT ?1 UNION SELECT later.notification_no FROM behind CROSS JOIN`+sqlLater+`
 		WHERE s.notification_no = behind.no AND later.state = 'pending')
 		UPDATE notifications SET next_attempt_at = ?2 WHERE notification_no IN behind AND state = 'pending' AND next_attempt_at < ?2`,
 		messageNo, until)
-	return err
 }
 
 // sqlIsCase leaves out the subjects of events, since a later message counts other occurrences and replaces none.

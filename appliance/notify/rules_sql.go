@@ -68,23 +68,23 @@ func insertRule(tx *store.Tx, x Rule, isDefault bool) error {
 
 // linkRule replaces the channels and the exclusions of a rule.
 func linkRule(tx *store.Tx, x Rule) error {
-	_, err := tx.Exec(`DELETE FROM notification_rule_channels WHERE rule_no = ?`, x.No)
+	err := tx.Do(`DELETE FROM notification_rule_channels WHERE rule_no = ?`, x.No)
 	for i := 0; err == nil && i < len(x.Channels); i++ {
-		_, err = tx.Exec(`INSERT INTO notification_rule_channels (rule_no, channel_no)
+		err = tx.Do(`INSERT INTO notification_rule_channels (rule_no, channel_no)
 			SELECT ?, channel_no FROM notification_channels WHERE id = ? AND project_no = ?`, x.No, x.Channels[i], x.ProjectNo)
 	}
 	if err == nil {
-		_, err = tx.Exec(`DELETE FROM notification_rule_exclusions WHERE rule_no = ?`, x.No)
+		err = tx.Do(`DELETE FROM notification_rule_exclusions WHERE rule_no = ?`, x.No)
 	}
 	for i := 0; err == nil && i < len(x.Excluded); i++ {
-		_, err = tx.Exec(`INSERT OR IGNORE INTO notification_rule_exclusions (rule_no, project_no) VALUES (?, ?)`, x.No, x.Excluded[i].No)
+		err = tx.Do(`INSERT OR IGNORE INTO notification_rule_exclusions (rule_no, project_no) VALUES (?, ?)`, x.No, x.Excluded[i].No)
 	}
 	return err
 }
 
 // updateRule stores a rule with its channels. An edit makes a default rule an ordinary one.
 func updateRule(tx *store.Tx, x Rule, isEdit bool) error {
-	if _, err := tx.Exec(`UPDATE notification_rules SET name = ?, trigger = ?, pattern = ?, group_seconds = ?, is_enabled = ?,
+	if err := tx.Do(`UPDATE notification_rules SET name = ?, trigger = ?, pattern = ?, group_seconds = ?, is_enabled = ?,
 		updated_at = ?, made_by = ?, default_for = iif(?, NULL, default_for) WHERE rule_no = ?`, x.Name, string(x.Trigger),
 		store.OrNull(x.Pattern), int64(x.Group/time.Second), x.IsEnabled, x.UpdatedAt, x.MadeBy, isEdit, x.No); err != nil {
 		return err
@@ -101,8 +101,7 @@ func deleteReplacedDefault(tx *store.Tx, rule uuid.UUID) (deleted bool, err erro
 
 // deleteRule removes a rule.
 func deleteRule(tx *store.Tx, no int64) error {
-	_, err := tx.Exec(`DELETE FROM notification_rules WHERE rule_no = ?`, no)
-	return err
+	return tx.Do(`DELETE FROM notification_rules WHERE rule_no = ?`, no)
 }
 
 func selectProject(tx store.Reader, projectNo int64) (p access.Project, err error) {

@@ -15,7 +15,7 @@ func selectUserChannel(tx store.Reader, personNo int64) (c Channel, err error) {
 
 // putUserChannel replaces the id too, because the settings are sealed to it.
 func putUserChannel(tx *store.Tx, c Channel) (Channel, error) {
-	if _, err := tx.Exec(`INSERT INTO notification_channels (id, person_no, name, kind, target, sealed, settings_by, is_enabled,
+	if err := tx.Do(`INSERT INTO notification_channels (id, person_no, name, kind, target, sealed, settings_by, is_enabled,
 			created_at, updated_at) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, 1, ?8, ?8)
 		ON CONFLICT (person_no) WHERE person_no IS NOT NULL
 		DO UPDATE SET id = ?1, kind = ?4, target = ?5, sealed = ?6, settings_by = ?7, updated_at = ?8, failures = 0, retry_at = NULL`,
@@ -91,6 +91,5 @@ func seriesNotified(tx store.Reader, channelNo int64, series string) (notified b
 }
 
 func deleteNotification(tx *store.Tx, no int64) error {
-	_, err := tx.Exec(`DELETE FROM notifications WHERE notification_no = ?`, no)
-	return err
+	return tx.Do(`DELETE FROM notifications WHERE notification_no = ?`, no)
 }

@@ -46,10 +46,9 @@ func insertProposal(tx *store.Tx, p *Proposal) error {
 	if err != nil {
 		return err
 	}
-	_, err = tx.Exec(`INSERT INTO room_proposals (item_no, room_agent_no, agent_id, agent_name, project_no, epoch, expires_at, state, plan)
+	return tx.Do(`INSERT INTO room_proposals (item_no, room_agent_no, agent_id, agent_name, project_no, epoch, expires_at, state, plan)
 		VALUES (?, ?, ?, ?, ?, ?, ?, 'pending', ?)`, p.itemNo, p.agentNo, p.AgentID, p.AgentName, store.OrNull(p.Project.No), p.epoch,
 		p.ExpiresAt, plan)
-	return err
 }
 
 func updateProposal(tx *store.Tx, p *Proposal) error {
@@ -57,10 +56,9 @@ func updateProposal(tx *store.Tx, p *Proposal) error {
 	if err != nil {
 		return err
 	}
-	_, err = tx.Exec(`UPDATE room_proposals SET state = ?, decided_by = ?, decider_name = ?, command_id = ?, outcome = ?, plan = ?
+	return tx.Do(`UPDATE room_proposals SET state = ?, decided_by = ?, decider_name = ?, command_id = ?, outcome = ?, plan = ?
 		WHERE item_no = ?`,
 		string(p.State), p.decidedBy, p.DeciderName, store.IDOrNull(p.CommandID), p.Outcome, plan, p.itemNo)
-	return err
 }
 
 // maxCompared leaves more than MaxTasks to retry, even if most tasks were sent again.

@@ -10,11 +10,9 @@ func selectViews(tx store.Reader, principal string) ([]View, error) {
 }
 
 func insertView(tx *store.Tx, principal string, v View) error {
-	_, err := tx.Exec(`INSERT INTO saved_views (principal, name, address) VALUES (?, ?, ?)`, principal, v.Name, v.Address)
-	return err
+	return tx.Do(`INSERT INTO saved_views (principal, name, address) VALUES (?, ?, ?)`, principal, v.Name, v.Address)
 }
 
 func deleteView(tx *store.Tx, principal, name string) error {
-	_, err := tx.Exec(`DELETE FROM saved_views WHERE principal = ? AND name = ?`, principal, name)
-	return err
+	return tx.Do(`DELETE FROM saved_views WHERE principal = ? AND name = ?`, principal, name)
 }

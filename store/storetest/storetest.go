@@ -88,8 +88,7 @@ var template = sync.OnceValues(func() ([]byte, error) {
 		return nil, err
 	}
 	err = db.Update(context.Background(), "template", func(tx *store.Tx) error {
-		_, err := tx.Exec("DELETE FROM meta WHERE key = 'epoch'")
-		return err
+		return tx.Do("DELETE FROM meta WHERE key = 'epoch'")
 	})
 	if err := errors.Join(err, db.Close()); err != nil {
 		return nil, err

@@ -21,10 +21,9 @@ func allFactors(tx store.Reader) ([]factor, error) {
 }
 
 func putFactor(tx *store.Tx, f factor) error {
-	_, err := tx.Exec(`INSERT INTO second_factors (person_no, sealed, last_step, failures, failed_at) VALUES (?1, ?2, ?3, ?4, ?5)
+	return tx.Do(`INSERT INTO second_factors (person_no, sealed, last_step, failures, failed_at) VALUES (?1, ?2, ?3, ?4, ?5)
 		ON CONFLICT (person_no) DO UPDATE SET sealed = ?2, last_step = ?3, failures = ?4, failed_at = ?5`,
 		f.personNo, f.sealed, f.lastStep, f.failures, f.failedAt)
-	return err
 }
 
 // deleteFactor takes the recovery codes along.
@@ -34,11 +33,11 @@ func deleteFactor(tx *store.Tx, personNo int64) (bool, error) {
 }
 
 func replaceRecoveryCodes(tx *store.Tx, personNo int64, hashes [][]byte) error {
-	if _, err := tx.Exec(`DELETE FROM recovery_codes WHERE person_no = ?`, personNo); err != nil {
+	if err := tx.Do(`DELETE FROM recovery_codes WHERE person_no = ?`, personNo); err != nil {
 		return err
 	}
 	for _, hash := range hashes {
-		if _, err := tx.Exec(`INSERT INTO recovery_codes (person_no, code_hash) VALUES (?, ?)`, personNo, hash); err != nil {
+		if err := tx.Do(`INSERT INTO recovery_codes (person_no, code_hash) VALUES (?, ?)`, personNo, hash); err != nil {
 			return err
 		}
 	}

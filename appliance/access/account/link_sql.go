@@ -53,42 +53,36 @@ func countPasswordLinks(tx store.Reader, email string) (int, error) {
 }
 
 func insertLink(tx *store.Tx, l Link, hash []byte) error {
-	_, err := tx.Exec(`INSERT INTO sign_in_links (id, purpose, code_hash, email, since, drops_factor, role, project_no, made_by, created_at,
+	return tx.Do(`INSERT INTO sign_in_links (id, purpose, code_hash, email, since, drops_factor, role, project_no, made_by, created_at,
 		expires_at, room_id, guest, identity_no)
 		VALUES (?1, ?2, ?3, ?4, (SELECT sessions_after FROM people WHERE email = ?4), ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13)`,
 		l.ID, string(l.Purpose), hash, l.Email, l.DropsFactor, string(l.Role), store.OrNull(l.projectNo), l.MadeBy, l.CreatedAt, l.ExpiresAt,
 		store.IDOrNull(l.RoomID), l.Guest, store.OrNull(l.identityNo))
-	return err
 }
 
 func deleteLink(tx *store.Tx, id uuid.UUID) error {
-	_, err := tx.Exec(`DELETE FROM sign_in_links WHERE id = ?`, id)
-	return err
+	return tx.Do(`DELETE FROM sign_in_links WHERE id = ?`, id)
 }
 
 func readdressLinks(tx *store.Tx, from, to string) error {
-	_, err := tx.Exec(`UPDATE sign_in_links SET email = ? WHERE email = ?`, to, from)
-	return err
+	return tx.Do(`UPDATE sign_in_links SET email = ? WHERE email = ?`, to, from)
 }
 
 func deleteAllLinks(tx *store.Tx) error {
-	_, err := tx.Exec(`DELETE FROM sign_in_links`)
-	return err
+	return tx.Do(`DELETE FROM sign_in_links`)
 }
 
 // EndLinksOf removes the links that a person or their keys have made. Call it when the person is disabled: the links would
 // else be listed nowhere, and work again once the person is enabled.
 func EndLinksOf(tx *store.Tx, p room.Person) error {
-	_, err := tx.Exec(`DELETE FROM sign_in_links WHERE made_by = ? OR unhex(made_by, '-') IN (SELECT id FROM api_keys WHERE person_no = ?)`,
+	return tx.Do(`DELETE FROM sign_in_links WHERE made_by = ? OR unhex(made_by, '-') IN (SELECT id FROM api_keys WHERE person_no = ?)`,
 		p.ID.String(), p.No)
-	return err
 }
 
 // deleteLinksLike removes the links of the same purpose, address, project and room.
 func deleteLinksLike(tx *store.Tx, l Link) error {
-	_, err := tx.Exec(`DELETE FROM sign_in_links WHERE purpose = ? AND email = ? AND project_no IS ? AND room_id IS ?`,
+	return tx.Do(`DELETE FROM sign_in_links WHERE purpose = ? AND email = ? AND project_no IS ? AND room_id IS ?`,
 		string(l.Purpose), l.Email, store.OrNull(l.projectNo), store.IDOrNull(l.RoomID))
-	return err
 }
 
 func activeProject(tx store.Reader, id uuid.UUID) (no int64, slug string, err error) {

@@ -40,31 +40,26 @@ func liveSessions(tx store.Reader, owner uuid.UUID) ([]Session, error) {
 }
 
 func insertSession(tx *store.Tx, n Session, hash []byte) error {
-	_, err := tx.Exec(`INSERT INTO sign_in_sessions (id, kind, token_hash, person_no, since, api_key_no, source_ip, user_agent,
+	return tx.Do(`INSERT INTO sign_in_sessions (id, kind, token_hash, person_no, since, api_key_no, source_ip, user_agent,
 		created_at, last_seen_at, expires_at, identity_no) VALUES (?1, ?2, ?3, (SELECT person_no FROM people WHERE id = ?4),
 		(SELECT sessions_after FROM people WHERE id = ?4), (SELECT api_key_no FROM api_keys WHERE id = ?4), ?5, ?6, ?7, ?7, ?8, ?9)`,
 		n.ID, string(n.Kind), store.BytesOrNull(hash), n.OwnerID, n.SourceIP, n.UserAgent, tx.Now(), n.ExpiresAt, store.OrNull(n.identityNo))
-	return err
 }
 
 func touchSession(tx *store.Tx, id uuid.UUID, sourceIP string) error {
-	_, err := tx.Exec(`UPDATE sign_in_sessions SET last_seen_at = ?, source_ip = ? WHERE id = ?`, tx.Now(), sourceIP, id)
-	return err
+	return tx.Do(`UPDATE sign_in_sessions SET last_seen_at = ?, source_ip = ? WHERE id = ?`, tx.Now(), sourceIP, id)
 }
 
 func extendSession(tx *store.Tx, id uuid.UUID, until time.Time) error {
-	_, err := tx.Exec(`UPDATE sign_in_sessions SET expires_at = ? WHERE id = ?`, until, id)
-	return err
+	return tx.Do(`UPDATE sign_in_sessions SET expires_at = ? WHERE id = ?`, until, id)
 }
 
 func deleteSession(tx *store.Tx, id uuid.UUID) error {
-	_, err := tx.Exec(`DELETE FROM sign_in_sessions WHERE id = ?`, id)
-	return err
+	return tx.Do(`DELETE FROM sign_in_sessions WHERE id = ?`, id)
 }
 
 func deleteKeySessions(tx *store.Tx) error {
-	_, err := tx.Exec(`DELETE FROM sign_in_sessions WHERE kind = 'api_key'`)
-	return err
+	return tx.Do(`DELETE FROM sign_in_sessions WHERE kind = 'api_key'`)
 }
 
 // deleteExpired removes up to limit sessions and as many links.

@@ -45,23 +45,19 @@ func putIdentity(tx *store.Tx, personNo int64, id ssoIdentity) (no int64, err er
 
 // deleteIdentities takes their sessions and unfinished sign-ins along.
 func deleteIdentities(tx *store.Tx, personNo int64) error {
-	_, err := tx.Exec(`DELETE FROM sso_identities WHERE person_no = ?`, personNo)
-	return err
+	return tx.Do(`DELETE FROM sso_identities WHERE person_no = ?`, personNo)
 }
 
 func deleteSessionsOfIdentity(tx *store.Tx, no int64) error {
-	_, err := tx.Exec(`DELETE FROM sign_in_sessions WHERE identity_no = ?`, no)
-	return err
+	return tx.Do(`DELETE FROM sign_in_sessions WHERE identity_no = ?`, no)
 }
 
 func confirmSession(tx *store.Tx, id uuid.UUID, at time.Time) error {
-	_, err := tx.Exec(`UPDATE sign_in_sessions SET confirmed_at = ? WHERE id = ?`, at, id)
-	return err
+	return tx.Do(`UPDATE sign_in_sessions SET confirmed_at = ? WHERE id = ?`, at, id)
 }
 
 func confirmIdentity(tx *store.Tx, no int64, byDomain bool) error {
-	_, err := tx.Exec(`UPDATE sso_identities SET confirmed_at = ?, by_domain = ? WHERE identity_no = ?`, tx.Now(), byDomain, no)
-	return err
+	return tx.Do(`UPDATE sso_identities SET confirmed_at = ?, by_domain = ? WHERE identity_no = ?`, tx.Now(), byDomain, no)
 }
 
 // longestUnconfirmed finds an active user of the two issuers who was last confirmed, linked or enabled before a time. It skips
@@ -84,13 +80,11 @@ func longestUnconfirmed(tx store.Reader, oidc, proxy string, passwords bool, bef
 }
 
 func openFactorSetup(tx *store.Tx, personNo int64) error {
-	_, err := tx.Exec(`UPDATE sso_identities SET factor_setup_at = ? WHERE person_no = ?`, tx.Now(), personNo)
-	return err
+	return tx.Do(`UPDATE sso_identities SET factor_setup_at = ? WHERE person_no = ?`, tx.Now(), personNo)
 }
 
 func closeFactorSetup(tx *store.Tx, personNo int64) error {
-	_, err := tx.Exec(`UPDATE sso_identities SET factor_setup_at = NULL WHERE person_no = ?`, personNo)
-	return err
+	return tx.Do(`UPDATE sso_identities SET factor_setup_at = NULL WHERE person_no = ?`, personNo)
 }
 
 func factorSetupIsOpen(tx store.Reader, identityNo int64) (open bool, err error) {

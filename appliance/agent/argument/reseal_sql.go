@@ -35,15 +35,12 @@ func (t table) selectBefore(tx store.Reader, before int64, limit int) ([]storedR
 
 func (t table) update(tx *store.Tx, r storedRow) error {
 	if t.onlyKeys {
-		_, err := tx.Exec(`UPDATE `+t.name+` SET sealed = ? WHERE `+t.key+` = ?`, r.sealed, r.no)
-		return err
+		return tx.Do(`UPDATE `+t.name+` SET sealed = ? WHERE `+t.key+` = ?`, r.sealed, r.no)
 	}
 	if t.name == "schedules" {
 		shown := In(r.payload)
-		_, err := tx.Exec(`UPDATE schedules SET args = ?, kwargs = ?, sealed = ? WHERE schedule_no = ?`,
+		return tx.Do(`UPDATE schedules SET args = ?, kwargs = ?, sealed = ? WHERE schedule_no = ?`,
 			string(shown["args"]), string(shown["kwargs"]), r.sealed, r.no)
-		return err
 	}
-	_, err := tx.Exec(`UPDATE `+t.name+` SET payload = ?, sealed = ? WHERE `+t.key+` = ?`, string(r.payload), r.sealed, r.no)
-	return err
+	return tx.Do(`UPDATE `+t.name+` SET payload = ?, sealed = ? WHERE `+t.key+` = ?`, string(r.payload), r.sealed, r.no)
 }

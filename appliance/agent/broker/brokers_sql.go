@@ -64,11 +64,10 @@ func putBroker(tx *store.Tx, b *Broker) error {
 	if err != nil {
 		return err
 	}
-	_, err = tx.Exec(`REPLACE INTO brokers (id, project_no, engine, kind, target, sealed, layout, revision, checked_at, error, warning,
+	return tx.Do(`REPLACE INTO brokers (id, project_no, engine, kind, target, sealed, layout, revision, checked_at, error, warning,
 failing_since, alerted, created_at, updated_at, events, control) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`, b.ID, b.ProjectNo, b.Engine,
 		string(b.Kind), b.Target, b.sealed, layout, b.revision, b.CheckedAt, b.Error, b.Warning, b.FailingSince, b.Alerted, b.CreatedAt,
 		b.UpdatedAt, b.Events, b.Control)
-	return err
 }
 
 // isControlledElsewhere reports whether another project controls the same broker.
@@ -79,8 +78,7 @@ AND target = ? AND layout ->> 'key_prefix' = ?)`, b.ProjectNo, b.Target, b.KeyPr
 }
 
 func deleteBroker(tx *store.Tx, id uuid.UUID) error {
-	_, err := tx.Exec(`DELETE FROM brokers WHERE id = ?`, id)
-	return err
+	return tx.Do(`DELETE FROM brokers WHERE id = ?`, id)
 }
 
 // streamProjects lists the projects whose events are not recorded as off.
@@ -89,9 +87,8 @@ func streamProjects(tx store.Reader) ([]int64, error) {
 }
 
 func setWorkerHost(tx *store.Tx, b *Broker, worker, host string) error {
-	_, err := tx.Exec(`UPDATE workers SET hostname = ?4 WHERE project_no = ?1 AND engine = ?2 AND name = ?3 AND hostname IS NOT ?4`,
+	return tx.Do(`UPDATE workers SET hostname = ?4 WHERE project_no = ?1 AND engine = ?2 AND name = ?3 AND hostname IS NOT ?4`,
 		b.ProjectNo, b.Engine, worker, host)
-	return err
 }
 
 // queueNames returns one more than a reader counts, so that it can announce the cut.
@@ -111,7 +108,7 @@ AND name NOT IN (SELECT value FROM json_each(?))`
 	}
 	names, err := store.Column[string](tx, `SELECT name FROM queues`+which, projectNo, engine, ofServer, kept)
 	if err == nil && len(names) > 0 {
-		_, err = tx.Exec(`UPDATE queues SET pending_count = NULL, reserved_count = NULL, scheduled_count = NULL, consumer_count = NULL,
+		err = tx.Do(`UPDATE queues SET pending_count = NULL, reserved_count = NULL, scheduled_count = NULL, consumer_count = NULL,
 counted_at = NULL`+which, projectNo, engine, ofServer, kept)
 	}
 	return names, err
@@ -142,7 +139,7 @@ func putCount(tx *store.Tx, b *Broker, c *Count) (changed bool, err error) {
 	case isSame:
 		_, err = tx.Refresh(seenAgain, tx.Now(), b.ProjectNo, b.Engine, c.Queue)
 	default:
-		_, err = tx.Exec(sqlPutCount, slices.Concat([]any{tx.Now()}, count, []any{uuid.New()})...)
+		err = tx.Do(sqlPutCount, slices.Concat([]any{tx.Now()}, count, []any{uuid.New()})...)
 	}
 	return !isSame, err
 }
@@ -162,7 +159,7 @@ func reportsOfProject(tx store.Reader, projectNo int64) ([]report, error) {
 
 // noteFailure begins a report or brings its error up to date, and returns it with the times that it had.
 func noteFailure(tx *store.Tx, p agent.Peer, engine, text string) (report, error) {
-	_, err := tx.Exec(`INSERT INTO broker_reports (agent_no, engine, process, error, failing_since, last_at, alerted) VALUES (?1, ?2, ?3, ?4, ?5, ?5, 0)
+	err := tx.Do(`INSERT INTO broker_reports (agent_no, engine, process, error, failing_since, last_at, alerted) VALUES (?1, ?2, ?3, ?4, ?5, ?5, 0)
 ON CONFLICT DO UPDATE SET process = ?3, error = ?4`, p.AgentNo, engine, p.Worker, text, tx.Now())
 	if err != nil {
 		return report{}, err
@@ -171,14 +168,12 @@ ON CONFLICT DO UPDATE SET process = ?3, error = ?4`, p.AgentNo, engine, p.Worker
 }
 
 func updateReport(tx *store.Tx, r *report) error {
-	_, err := tx.Exec(`UPDATE broker_reports SET failing_since = ?, last_at = ?, alerted = ? WHERE agent_no = ? AND engine = ?`,
+	return tx.Do(`UPDATE broker_reports SET failing_since = ?, last_at = ?, alerted = ? WHERE agent_no = ? AND engine = ?`,
 		r.since, r.lastAt, r.alerted, r.agentNo, r.engine)
-	return err
 }
 
 // deleteReports ends the agent's report on an engine, and the one without an engine if it is of the process or ofAnyProcess is set.
 func deleteReports(tx *store.Tx, agentNo int64, engine, process string, ofAnyProcess bool) error {
-	_, err := tx.Exec(`DELETE FROM broker_reports WHERE agent_no = ? AND (engine = ? OR engine = '' AND (process = ? OR ?))`,
+	return tx.Do(`DELETE FROM broker_reports WHERE agent_no = ? AND (engine = ? OR engine = '' AND (process = ? OR ?))`,
 		agentNo, engine, process, ofAnyProcess)
-	return err
 }

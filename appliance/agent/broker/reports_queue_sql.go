@@ -8,15 +8,13 @@ func selectReportStatus(tx store.Reader, projectNo int64) (s ReportStatus, err e
 }
 
 func setReportProblem(tx *store.Tx, projectNo int64, problem string) error {
-	_, err := tx.Exec(`INSERT INTO report_queues (project_no, problem) VALUES (?1, ?2) ON CONFLICT DO UPDATE SET problem = ?2`, projectNo, problem)
-	return err
+	return tx.Do(`INSERT INTO report_queues (project_no, problem) VALUES (?1, ?2) ON CONFLICT DO UPDATE SET problem = ?2`, projectNo, problem)
 }
 
 func countLostReports(tx *store.Tx, projectNo int64, n int) error {
 	if n == 0 {
 		return nil
 	}
-	_, err := tx.Exec(`INSERT INTO report_queues (project_no, lost, lost_at) VALUES (?1, ?2, ?3)
+	return tx.Do(`INSERT INTO report_queues (project_no, lost, lost_at) VALUES (?1, ?2, ?3)
 ON CONFLICT DO UPDATE SET lost = lost + ?2, lost_at = ?3`, projectNo, n, tx.Now())
-	return err
 }

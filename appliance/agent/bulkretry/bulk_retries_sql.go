@@ -235,7 +235,7 @@ func insertBulkRetry(tx *store.Tx, b BulkRetry) (int64, error) {
 // insertBulkRetryTasks stores tasks of a bulk retry from a position on.
 func insertBulkRetryTasks(tx *store.Tx, no int64, position int, tasks []Task) error {
 	for i := range tasks {
-		if _, err := tx.Exec(`INSERT INTO bulk_retry_tasks (bulk_retry_no, position, task_id, task_name, finished_at, status)
+		if err := tx.Do(`INSERT INTO bulk_retry_tasks (bulk_retry_no, position, task_id, task_name, finished_at, status)
 			VALUES (?, ?, ?, ?, ?, 'waiting')`, no, position+i, tasks[i].TaskID, tasks[i].Name, store.TimeOrNull(tasks[i].FinishedAt)); err != nil {
 			return err
 		}
@@ -262,8 +262,7 @@ func bulkRetryTaken(tx store.Reader, no int64) (n int, err error) {
 
 // openBulkRetry gives a bulk retry its parent: now it is there.
 func openBulkRetry(tx *store.Tx, no, commandNo int64) error {
-	_, err := tx.Exec(`UPDATE bulk_retries SET command_no = ?, is_open = 1 WHERE bulk_retry_no = ?`, commandNo, no)
-	return err
+	return tx.Do(`UPDATE bulk_retries SET command_no = ?, is_open = 1 WHERE bulk_retry_no = ?`, commandNo, no)
 }
 
 const (
@@ -280,16 +279,15 @@ func removeBulkRetry(tx *store.Tx, no int64, limit int) (tasks int, err error) {
 	if err != nil || res.RowsAffected() == int64(limit) {
 		return limit, err
 	}
-	_, err = tx.Exec(`DELETE FROM bulk_retries WHERE bulk_retry_no = ? AND command_no IS NULL`, no)
+	err = tx.Do(`DELETE FROM bulk_retries WHERE bulk_retry_no = ? AND command_no IS NULL`, no)
 	return int(res.RowsAffected()), err
 }
 
 // updateBulkRetryTask stores what may change of a task.
 func updateBulkRetryTask(tx *store.Tx, t TaskRow) error {
-	_, err := tx.Exec(`UPDATE bulk_retry_tasks SET status = ?, command_no = ?, is_late = ?, error = ?, lacks_arguments = ?
+	return tx.Do(`UPDATE bulk_retry_tasks SET status = ?, command_no = ?, is_late = ?, error = ?, lacks_arguments = ?
 		WHERE bulk_retry_no = ? AND position = ?`,
 		string(t.Status), store.OrNull(t.CommandNo), t.Late, t.Error, t.LacksArguments, t.BulkRetryNo, t.Position)
-	return err
 }
 
 // bulkCounters are the columns that count tasks by how they ended.
@@ -302,33 +300,28 @@ func countBulkRetryTask(tx *store.Tx, no int64, status TaskStatus) error {
 	if !ok {
 		return nil
 	}
-	_, err := tx.Exec(`UPDATE bulk_retries SET `+column+` = `+column+` + 1 WHERE bulk_retry_no = ?`, no)
-	return err
+	return tx.Do(`UPDATE bulk_retries SET `+column+` = `+column+` + 1 WHERE bulk_retry_no = ?`, no)
 }
 
 // countUnconfirmed counts a failed task that may have been retried all the same.
 func countUnconfirmed(tx *store.Tx, no int64) error {
-	_, err := tx.Exec(`UPDATE bulk_retries SET unconfirmed = unconfirmed + 1 WHERE bulk_retry_no = ?`, no)
-	return err
+	return tx.Do(`UPDATE bulk_retries SET unconfirmed = unconfirmed + 1 WHERE bulk_retry_no = ?`, no)
 }
 
 // setBulkRetryWait stores why a bulk retry issues nothing; "": it does.
 func setBulkRetryWait(tx *store.Tx, no int64, reason string) error {
-	_, err := tx.Exec(`UPDATE bulk_retries SET wait_reason = ? WHERE bulk_retry_no = ? AND wait_reason IS NOT ?`,
+	return tx.Do(`UPDATE bulk_retries SET wait_reason = ? WHERE bulk_retry_no = ? AND wait_reason IS NOT ?`,
 		store.OrNull(reason), no, store.OrNull(reason))
-	return err
 }
 
 // setBulkRetryPaused pauses a bulk retry as of a time; nil resumes it.
 func setBulkRetryPaused(tx *store.Tx, no int64, at *time.Time) error {
-	_, err := tx.Exec(`UPDATE bulk_retries SET paused_at = ?, wait_reason = NULL WHERE bulk_retry_no = ?`, store.TimeOrNull(at), no)
-	return err
+	return tx.Do(`UPDATE bulk_retries SET paused_at = ?, wait_reason = NULL WHERE bulk_retry_no = ?`, store.TimeOrNull(at), no)
 }
 
 // touchBulkRetry moves the deadline of an open parent.
 func touchBulkRetry(tx *store.Tx, commandNo int64, deadline time.Time) error {
-	_, err := tx.Exec(`UPDATE commands SET timeout_at = ? WHERE command_no = ? AND `+command.OpenCommands, deadline, commandNo)
-	return err
+	return tx.Do(`UPDATE commands SET timeout_at = ? WHERE command_no = ? AND `+command.OpenCommands, deadline, commandNo)
 }
 
 // closeBulkRetry ends a bulk retry; tasks that wait are cancelled with the reason.
@@ -337,7 +330,6 @@ func closeBulkRetry(tx *store.Tx, no int64, reason string) error {
 	if err != nil {
 		return err
 	}
-	_, err = tx.Exec(`UPDATE bulk_retries SET cancelled = cancelled + ?, is_open = 0, ended_at = ?, wait_reason = NULL, paused_at = NULL
+	return tx.Do(`UPDATE bulk_retries SET cancelled = cancelled + ?, is_open = 0, ended_at = ?, wait_reason = NULL, paused_at = NULL
 		WHERE bulk_retry_no = ? AND is_open = 1`, res.RowsAffected(), tx.Now(), no)
-	return err
 }

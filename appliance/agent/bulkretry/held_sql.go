@@ -9,8 +9,7 @@ import (
 )
 
 func setOpenWaits(tx *store.Tx, reason string) error {
-	_, err := tx.Exec(`UPDATE bulk_retries SET wait_reason = ? WHERE is_open = 1`, reason)
-	return err
+	return tx.Do(`UPDATE bulk_retries SET wait_reason = ? WHERE is_open = 1`, reason)
 }
 
 func selectHeld(tx store.Reader) ([]held.Item, error) {

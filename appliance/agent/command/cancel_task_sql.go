@@ -28,8 +28,7 @@ func cancelFollows(tx store.Reader, cancel Command, agentNo int64, at time.Time)
 }
 
 func setWithdrewRetry(tx *store.Tx, cancelNo int64) error {
-	_, err := tx.Exec(`UPDATE commands SET withdrew_retry = 1 WHERE command_no = ?`, cancelNo)
-	return err
+	return tx.Do(`UPDATE commands SET withdrew_retry = 1 WHERE command_no = ?`, cancelNo)
 }
 
 func projectsWithCancels(tx store.Reader) ([]int64, error) {

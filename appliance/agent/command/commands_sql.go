@@ -199,16 +199,14 @@ func anyDeadlineAfter(tx store.Reader, latest time.Time) (found bool, err error)
 // boundDeadlines brings every deadline of an open command that lies after the time forward to it. A command
 // with a timeout of its own is held to that instead, here and in anyDeadlineAfter.
 func boundDeadlines(tx *store.Tx, latest time.Time) error {
-	_, err := tx.Exec(`UPDATE commands SET timeout_at = `+latestDeadline+` WHERE `+tooFarAhead, latest, tx.Now())
-	return err
+	return tx.Do(`UPDATE commands SET timeout_at = `+latestDeadline+` WHERE `+tooFarAhead, latest, tx.Now())
 }
 
 // renewFires gives the deadline to the pending schedule.fire commands that are still in time and have no timeout of
 // their own.
 func renewFires(tx *store.Tx, deadline time.Time) error {
-	_, err := tx.Exec(`UPDATE commands SET timeout_at = ? WHERE `+handedCommands+` AND timeout_at >= ? AND status = 'pending'
+	return tx.Do(`UPDATE commands SET timeout_at = ? WHERE `+handedCommands+` AND timeout_at >= ? AND status = 'pending'
 		AND action = 'schedule.fire' AND timeout_seconds IS NULL`, deadline, tx.Now())
-	return err
 }
 
 // strandedCommands lists dispatched, unacked commands that are safe to repeat, whose deadline lies ahead of now and whose

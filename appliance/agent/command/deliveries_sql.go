@@ -37,15 +37,13 @@ func insertDelivery(tx *store.Tx, d Delivery) (int64, error) {
 
 // markDeliverySent stamps an attempt; a second stamp changes nothing.
 func markDeliverySent(tx *store.Tx, deliveryNo int64, at time.Time) error {
-	_, err := tx.Exec(`UPDATE deliveries SET sent_at = ? WHERE delivery_no = ? AND sent_at IS NULL`, at, deliveryNo)
-	return err
+	return tx.Do(`UPDATE deliveries SET sent_at = ? WHERE delivery_no = ? AND sent_at IS NULL`, at, deliveryNo)
 }
 
 // ackDeliveries marks the open attempts of a command that were not acked yet.
 func ackDeliveries(tx *store.Tx, commandNo int64, at time.Time) error {
-	_, err := tx.Exec(`UPDATE deliveries SET acked_at = ?, outcome = 'acked' WHERE command_no = ? AND outcome = 'in_flight'`,
+	return tx.Do(`UPDATE deliveries SET acked_at = ?, outcome = 'acked' WHERE command_no = ? AND outcome = 'in_flight'`,
 		at, commandNo)
-	return err
 }
 
 // finishDelivery ends one attempt when it is still open, and reports whether it was.
@@ -57,9 +55,8 @@ func finishDelivery(tx *store.Tx, deliveryNo int64, at time.Time, outcome Delive
 
 // finishDeliveries ends every open attempt of a command.
 func finishDeliveries(tx *store.Tx, commandNo int64, at time.Time, outcome DeliveryOutcome, reason *string) error {
-	_, err := tx.Exec(`UPDATE deliveries SET finished_at = ?, outcome = ?, reason = ? WHERE command_no = ?`+openDeliveries,
+	return tx.Do(`UPDATE deliveries SET finished_at = ?, outcome = ?, reason = ? WHERE command_no = ?`+openDeliveries,
 		at, string(outcome), reason, commandNo)
-	return err
 }
 
 func wasSent(tx store.Reader, no int64) (sent bool, err error) {

@@ -6,13 +6,11 @@ import (
 )
 
 func holdCommands(tx *store.Tx) error {
-	_, err := tx.Exec(`UPDATE commands INDEXED BY commands_deadline SET on_hold = 1 WHERE ` + OpenCommands)
-	return err
+	return tx.Do(`UPDATE commands INDEXED BY commands_deadline SET on_hold = 1 WHERE ` + OpenCommands)
 }
 
 func releaseCommand(tx *store.Tx, no int64) error {
-	_, err := tx.Exec(`UPDATE commands SET on_hold = 0 WHERE command_no = ?`, no)
-	return err
+	return tx.Do(`UPDATE commands SET on_hold = 0 WHERE command_no = ?`, no)
 }
 
 // selectHeld leaves out the parents and children of bulk retries that are still open.

@@ -46,8 +46,7 @@ func awaitsProbe(tx store.Reader, no int64) (waits bool, err error) {
 }
 
 func setProbe(tx *store.Tx, retryNo, probeNo int64) error {
-	_, err := tx.Exec(`UPDATE commands SET probe_no = ? WHERE command_no = ?`, probeNo, retryNo)
-	return err
+	return tx.Do(`UPDATE commands SET probe_no = ? WHERE command_no = ?`, probeNo, retryNo)
 }
 
 // retryBehind finds the pending retry that waits for the probe; 0 if none does.

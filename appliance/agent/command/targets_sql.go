@@ -70,8 +70,7 @@ func setWorkerReport(tx *store.Tx, projectNo int64, name string, report *task.Wo
 	if err != nil || isSame {
 		return err
 	}
-	_, err = tx.Exec(`UPDATE workers SET report = ?`+celeryWorkers+` AND name = ?`, string(text), projectNo, name)
-	return err
+	return tx.Do(`UPDATE workers SET report = ?`+celeryWorkers+` AND name = ?`, string(text), projectNo, name)
 }
 
 // commandsAwaitingRestart lists the restarts of a worker that its agent has answered and that are still open.

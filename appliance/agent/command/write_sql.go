@@ -55,15 +55,13 @@ func updateSkipped(tx *store.Tx, c *Command) error {
 	if err != nil {
 		return err
 	}
-	_, err = tx.Exec(`UPDATE commands SET skipped = ? WHERE command_no = ?`, skipped, c.No)
-	return err
+	return tx.Do(`UPDATE commands SET skipped = ? WHERE command_no = ?`, skipped, c.No)
 }
 
 // insertTransition appends to the timeline.
 func insertTransition(tx *store.Tx, projectNo int64, t Transition) error {
-	_, err := tx.Exec(`INSERT INTO command_transitions (command_no, project_no, at, event, status, detail)
+	return tx.Do(`INSERT INTO command_transitions (command_no, project_no, at, event, status, detail)
 		VALUES (?, ?, ?, ?, ?, ?)`, t.CommandNo, projectNo, t.At, t.Event, string(t.Status), t.Detail)
-	return err
 }
 
 // metaTransitionsPruned names a project's watermark: the highest transition that retention removed.
@@ -109,7 +107,7 @@ func pruneCommands(tx *store.Tx, afterNo int64, cutoff time.Time, scan int) (rem
 			return 0, 0, err
 		}
 		pruned[o.project] = max(pruned[o.project], highest)
-		if _, err := tx.Exec(`DELETE FROM commands WHERE command_no = ?`, o.no); err != nil {
+		if err := tx.Do(`DELETE FROM commands WHERE command_no = ?`, o.no); err != nil {
 			return 0, 0, err
 		}
 	}

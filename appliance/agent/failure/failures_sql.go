@@ -97,15 +97,14 @@ func addToFailureGroup(tx *store.Tx, c *Change) error {
 	first, last := c.First.UnixMicro(), c.Last.UnixMicro()
 	var err error
 	if s := c.Sample; s == nil {
-		_, err = tx.Exec(sqlAddToFailureGroup, c.Failures, first, last, c.No)
+		err = tx.Do(sqlAddToFailureGroup, c.Failures, first, last, c.No)
 	} else {
-		_, err = tx.Exec(sqlSampleFailureGroup, c.Failures, first, last, s.TaskID, s.Exception, store.OrNull(s.Traceback), c.No)
+		err = tx.Do(sqlSampleFailureGroup, c.Failures, first, last, s.TaskID, s.Exception, store.OrNull(s.Traceback), c.No)
 	}
 	if err != nil || !c.Reopen {
 		return err
 	}
-	_, err = tx.Exec(sqlReopenFailureGroup, tx.Now(), c.No)
-	return err
+	return tx.Do(sqlReopenFailureGroup, tx.Now(), c.No)
 }
 
 // Two attempts that fail within one second have one event.
@@ -218,9 +217,8 @@ func traitsOf(tx store.Reader, groupNo int64, period Filter, limit int) ([]trait
 
 // setFailureState sets the state of a group as of the transaction's time.
 func setFailureState(tx *store.Tx, groupNo int64, state State, by string) error {
-	_, err := tx.Exec(`UPDATE failure_groups SET state = ?, state_by = ?, state_at = ? WHERE failure_group_no = ?`, state, by, tx.Now(),
+	return tx.Do(`UPDATE failure_groups SET state = ?, state_by = ?, state_at = ? WHERE failure_group_no = ?`, state, by, tx.Now(),
 		groupNo)
-	return err
 }
 
 const (

@@ -16,13 +16,13 @@ last_seen_at = coalesce((SELECT max(occurred_at) FROM failures WHERE failure_gro
 
 // removeFailure takes a failure out of its group, and returns the event of the newest one that is left; 0 without one.
 func removeFailure(tx *store.Tx, groupNo int64, f *ingest.FailedTask) (newest int64, err error) {
-	if _, err := tx.Exec(sqlRemoveFailure, groupNo, f.OccurredAt, f.EventNo); err != nil {
+	if err := tx.Do(sqlRemoveFailure, groupNo, f.OccurredAt, f.EventNo); err != nil {
 		return 0, err
 	}
 	if res, err := tx.Exec(sqlRemoveEmptied, groupNo); err != nil || res.RowsAffected() == 1 {
 		return 0, err
 	}
-	if _, err := tx.Exec(sqlUncount, groupNo); err != nil {
+	if err := tx.Do(sqlUncount, groupNo); err != nil {
 		return 0, err
 	}
 	err = tx.QueryRow(sqlNewestFailure, groupNo).Scan(&newest)
@@ -30,7 +30,6 @@ func removeFailure(tx *store.Tx, groupNo int64, f *ingest.FailedTask) (newest in
 }
 
 func setSample(tx *store.Tx, groupNo int64, s Sample) error {
-	_, err := tx.Exec(`UPDATE failure_groups SET sample_task_id = ?, sample_exception = ?, sample_traceback = ? WHERE failure_group_no = ?`,
+	return tx.Do(`UPDATE failure_groups SET sample_task_id = ?, sample_exception = ?, sample_traceback = ? WHERE failure_group_no = ?`,
 		s.TaskID, s.Exception, store.OrNull(s.Traceback), groupNo)
-	return err
 }

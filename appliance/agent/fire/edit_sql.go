@@ -23,9 +23,8 @@ func unreceivedRuns(tx store.Reader, scheduleNo int64) ([]Fire, error) {
 }
 
 func rewritePending(tx *store.Tx, no int64, engine string, payload, sealed []byte) error {
-	_, err := tx.Exec(`UPDATE pending_fires SET engine = ?, payload = ?, sealed = ? WHERE pending_fire_no = ?`,
+	return tx.Do(`UPDATE pending_fires SET engine = ?, payload = ?, sealed = ? WHERE pending_fire_no = ?`,
 		engine, string(payload), sealed, no)
-	return err
 }
 
 // unfinishedRun returns the schedule's newest run that was or may have been submitted, if its task has not finished. A missing report

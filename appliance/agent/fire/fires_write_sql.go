@@ -29,28 +29,24 @@ func updateFire(tx *store.Tx, before Status, f Fire) (bool, error) {
 
 // insertPending puts a fire into the buffer.
 func insertPending(tx *store.Tx, p Pending) error {
-	_, err := tx.Exec(`INSERT INTO pending_fires (id, fire_no, schedule_no, project_no, engine, payload, scheduled_for, enqueued_at,
+	return tx.Do(`INSERT INTO pending_fires (id, fire_no, schedule_no, project_no, engine, payload, scheduled_for, enqueued_at,
 		expires_at, held, sealed) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`, p.ID, p.FireNo, p.ScheduleNo, p.ProjectNo, p.Engine, string(p.Payload),
 		p.ScheduledFor, p.EnqueuedAt, p.ExpiresAt, p.Held, p.Sealed)
-	return err
 }
 
 // deletePending takes a fire out of the buffer.
 func deletePending(tx *store.Tx, no int64) error {
-	_, err := tx.Exec(`DELETE FROM pending_fires WHERE pending_fire_no = ?`, no)
-	return err
+	return tx.Do(`DELETE FROM pending_fires WHERE pending_fire_no = ?`, no)
 }
 
 // releasePending ends the hold of a fire.
 func releasePending(tx *store.Tx, fireNo int64) error {
-	_, err := tx.Exec(`UPDATE pending_fires SET held = 0 WHERE fire_no = ?`, fireNo)
-	return err
+	return tx.Do(`UPDATE pending_fires SET held = 0 WHERE fire_no = ?`, fireNo)
 }
 
 // boundPendingExpiry brings every expires_at after the time forward to it.
 func boundPendingExpiry(tx *store.Tx, latest time.Time) error {
-	_, err := tx.Exec(`UPDATE pending_fires SET expires_at = ? WHERE expires_at > ?`, latest, latest)
-	return err
+	return tx.Do(`UPDATE pending_fires SET expires_at = ? WHERE expires_at > ?`, latest, latest)
 }
 
 // pruneFires removes fires that were fired before the cutoff and are not buffered among the next scan rows. Numbers grow with
@@ -91,11 +87,11 @@ func pruneFires(tx *store.Tx, afterNo int64, cutoff time.Time, scan int) (remove
 
 // setDeclaredEngines replaces what was declared of an agent.
 func setDeclaredEngines(tx *store.Tx, agentNo int64, by string, engines []string) error {
-	if _, err := tx.Exec(`DELETE FROM declared_engines WHERE agent_no = ?`, agentNo); err != nil {
+	if err := tx.Do(`DELETE FROM declared_engines WHERE agent_no = ?`, agentNo); err != nil {
 		return err
 	}
 	for _, e := range engines {
-		if _, err := tx.Exec(`INSERT INTO declared_engines (agent_no, engine, declared_by, declared_at) VALUES (?, ?, ?, ?)`,
+		if err := tx.Do(`INSERT INTO declared_engines (agent_no, engine, declared_by, declared_at) VALUES (?, ?, ?, ?)`,
 			agentNo, e, store.OrNull(by), tx.Now()); err != nil {
 			return err
 		}

@@ -9,14 +9,12 @@ import (
 
 // holdPending also holds what was approved after an earlier restore: that may have run since the backup, too.
 func holdPending(tx *store.Tx) error {
-	_, err := tx.Exec(`UPDATE pending_fires SET on_hold = 1, approved = 0, held = 0`)
-	return err
+	return tx.Do(`UPDATE pending_fires SET on_hold = 1, approved = 0, held = 0`)
 }
 
 func approvePending(tx *store.Tx, no int64, expires time.Time) error {
-	_, err := tx.Exec(`UPDATE pending_fires SET on_hold = 0, approved = 1, enqueued_at = ?, expires_at = ? WHERE pending_fire_no = ?`,
+	return tx.Do(`UPDATE pending_fires SET on_hold = 0, approved = 1, enqueued_at = ?, expires_at = ? WHERE pending_fire_no = ?`,
 		tx.Now(), expires, no)
-	return err
 }
 
 func selectOnHold(tx store.Reader) ([]held.Item, error) {

@@ -41,8 +41,7 @@ func awaitsResults(tx store.Reader, t sighting) (found bool, err error) {
 
 // setLikelyTask notes the task that an unconfirmed run has probably submitted.
 func setLikelyTask(tx *store.Tx, fireNo int64, taskID string) error {
-	_, err := tx.Exec(`UPDATE fires AS f SET task_id = ? WHERE fire_no = ? AND task_id IS NULL AND `+sqlUnconfirmed, taskID, fireNo)
-	return err
+	return tx.Do(`UPDATE fires AS f SET task_id = ? WHERE fire_no = ? AND task_id IS NULL AND `+sqlUnconfirmed, taskID, fireNo)
 }
 
 // takeBackTask removes a task from the unconfirmed runs that it was taken for, and returns those.
@@ -50,7 +49,7 @@ func takeBackTask(tx *store.Tx, projectNo int64, taskID string) ([]int64, error)
 	nos, err := store.Column[int64](tx, `SELECT fire_no FROM fires INDEXED BY fires_by_status WHERE project_no = ?
 		AND status IN ('delivered', 'acked_failed') AND fired_at >= ? AND task_id = ?`, projectNo, tx.Now().Add(-missingFor), taskID)
 	for i := 0; err == nil && i < len(nos); i++ {
-		_, err = tx.Exec(`UPDATE fires SET task_id = NULL WHERE fire_no = ?`, nos[i])
+		err = tx.Do(`UPDATE fires SET task_id = NULL WHERE fire_no = ?`, nos[i])
 	}
 	return nos, err
 }

@@ -14,7 +14,7 @@ func dropBuffered(tx *store.Tx, scheduleNo int64, why Trouble) (int64, error) {
 		return 0, err
 	}
 	n := res.RowsAffected()
-	_, err = tx.Exec(`DELETE FROM pending_fires WHERE schedule_no = ?`, scheduleNo)
+	err = tx.Do(`DELETE FROM pending_fires WHERE schedule_no = ?`, scheduleNo)
 	return n, err
 }
 

@@ -66,21 +66,18 @@ func askedTask(tx store.Reader, projectNo int64, engine, taskID string) (t asked
 
 // setStarted marks a task as started, at the given time if it has none: the sweep finds tasks by their start.
 func setStarted(tx *store.Tx, taskNo int64, at time.Time) error {
-	_, err := tx.Exec(`UPDATE tasks SET state = 'started', started_at = coalesce(started_at, ?), exception = NULL, updated_at = ?
+	return tx.Do(`UPDATE tasks SET state = 'started', started_at = coalesce(started_at, ?), exception = NULL, updated_at = ?
 		WHERE task_no = ?`, at, tx.Now(), taskNo)
-	return err
 }
 
 func setBackendState(tx *store.Tx, taskNo int64, state string) error {
-	_, err := tx.Exec(`UPDATE tasks SET backend_state = ? WHERE task_no = ?`, state, taskNo)
-	return err
+	return tx.Do(`UPDATE tasks SET backend_state = ? WHERE task_no = ?`, state, taskNo)
 }
 
 // setReconcileWait stores when a task is asked about again. That is no news of the task: updated_at stays.
 func setReconcileWait(tx *store.Tx, taskNo int64, w wait) error {
-	_, err := tx.Exec(`UPDATE tasks SET reconcile_run = ?, reconcile_answers = ?, reconcile_next_at = ? WHERE task_no = ?`,
+	return tx.Do(`UPDATE tasks SET reconcile_run = ?, reconcile_answers = ?, reconcile_next_at = ? WHERE task_no = ?`,
 		w.Run, w.Answers, w.Until, taskNo)
-	return err
 }
 
 // latestProbe finds the last question about a target that went to the probe's agent since the time and has not failed; 0 if there is none.

@@ -41,15 +41,14 @@ OR EXISTS (SELECT 1 FROM server_downtimes WHERE until IS NULL)`).Scan(&matters)
 }
 
 func beginDowntime(tx *store.Tx) error {
-	_, err := tx.Exec(`REPLACE INTO server_downtimes (since) VALUES (?)`, tx.Now())
-	return err
+	return tx.Do(`REPLACE INTO server_downtimes (since) VALUES (?)`, tx.Now())
 }
 
 // endDowntime takes a server that was killed to have been down since the last thing that it noted of an agent.
 func endDowntime(tx *store.Tx) error {
 	res, err := tx.Exec(`UPDATE server_downtimes SET until = ? WHERE until IS NULL`, tx.Now())
 	if err == nil && res.RowsAffected() == 0 {
-		_, err = tx.Exec(`REPLACE INTO server_downtimes (since, until) SELECT min(max(at), ?1), ?1 FROM (SELECT last_seen_at AS at FROM agents
+		err = tx.Do(`REPLACE INTO server_downtimes (since, until) SELECT min(max(at), ?1), ?1 FROM (SELECT last_seen_at AS at FROM agents
 UNION ALL SELECT offline_since FROM agents UNION ALL SELECT until FROM server_downtimes)`, tx.Now())
 	}
 	return err
@@ -66,7 +65,7 @@ func anyAbsenceBefore(tx store.Reader, before time.Time) (found bool, err error)
 }
 
 func deleteAbsencesBefore(tx *store.Tx, before time.Time, limit int) (int, error) {
-	if _, err := tx.Exec(`DELETE`+sqlOldDowntimes, before); err != nil {
+	if err := tx.Do(`DELETE`+sqlOldDowntimes, before); err != nil {
 		return 0, err
 	}
 	res, err := tx.Exec(`DELETE FROM agent_absences WHERE (agent_no, until) IN (`+sqlOldAbsences+`)`, before, limit)

@@ -7,27 +7,24 @@ import (
 
 // holdDueRuns includes a run whose retry was refused: its next step may be a second retry, with the recorded arguments.
 func holdDueRuns(tx *store.Tx) error {
-	if _, err := tx.Exec(`UPDATE automation_runs SET released = 0 WHERE due_at IS NOT NULL`); err != nil {
+	if err := tx.Do(`UPDATE automation_runs SET released = 0 WHERE due_at IS NOT NULL`); err != nil {
 		return err
 	}
-	if _, err := tx.Exec(held.SQLHoldRuleRetries); err != nil {
+	if err := tx.Do(held.SQLHoldRuleRetries); err != nil {
 		return err
 	}
-	_, err := tx.Exec(`UPDATE automation_runs SET on_hold = 1, outcome = ? WHERE due_at <= ? AND action <> ? AND (state = 'waiting'
+	return tx.Do(`UPDATE automation_runs SET on_hold = 1, outcome = ? WHERE due_at <= ? AND action <> ? AND (state = 'waiting'
 OR action = ? AND 'failed' = (SELECT c.status FROM automation_commands uc JOIN commands c USING (command_no)
 WHERE uc.run_no = automation_runs.run_no ORDER BY uc.command_no DESC LIMIT 1))`, held.RunOutcome, tx.Now(), Tell, Retry)
-	return err
 }
 
 func holdRun(tx *store.Tx, no int64) error {
-	_, err := tx.Exec(`UPDATE automation_runs SET on_hold = 1, outcome = ? WHERE run_no = ?`, held.RunOutcome, no)
-	return err
+	return tx.Do(`UPDATE automation_runs SET on_hold = 1, outcome = ? WHERE run_no = ?`, held.RunOutcome, no)
 }
 
 func releaseRun(tx *store.Tx, no int64) error {
-	_, err := tx.Exec(`UPDATE automation_runs SET on_hold = 0, released = 1, outcome = 'a user chose to run it after a restore', due_at = ?
+	return tx.Do(`UPDATE automation_runs SET on_hold = 0, released = 1, outcome = 'a user chose to run it after a restore', due_at = ?
 WHERE run_no = ?`, tx.Now(), no)
-	return err
 }
 
 func wasReleased(tx store.Reader, no int64) (released bool, err error) {

@@ -81,15 +81,13 @@ func updateRule(tx *store.Tx, r *Rule) error {
 	if err != nil {
 		return err
 	}
-	_, err = tx.Exec(`UPDATE automation_rules SET name = ?, trigger = ?, definition = ?, is_enabled = ?, made_by = ?, strikes = ?,
+	return tx.Do(`UPDATE automation_rules SET name = ?, trigger = ?, definition = ?, is_enabled = ?, made_by = ?, strikes = ?,
 stopped_at = ?, stopped_why = ?, updated_at = ? WHERE rule_no = ?`, r.Name, r.Trigger, definition, r.IsEnabled, r.MadeBy, r.Strikes,
 		r.StoppedAt, r.StoppedWhy, r.UpdatedAt, r.No)
-	return err
 }
 
 func deleteRule(tx *store.Tx, no int64) error {
-	_, err := tx.Exec(`DELETE FROM automation_rules WHERE rule_no = ?`, no)
-	return err
+	return tx.Do(`DELETE FROM automation_rules WHERE rule_no = ?`, no)
 }
 
 const sqlOneWatch = ` FROM automation_watches WHERE rule_no = ? AND engine = ? AND subject = ?`
@@ -101,19 +99,16 @@ func selectWatch(tx store.Reader, ruleNo int64, engine, subject string) (w obser
 }
 
 func putWatch(tx *store.Tx, ruleNo int64, engine, subject string, w observation) error {
-	_, err := tx.Exec(`REPLACE INTO automation_watches (rule_no, engine, subject, since, last_at, measure, next_at) VALUES (?, ?, ?, ?, ?, ?, ?)`,
+	return tx.Do(`REPLACE INTO automation_watches (rule_no, engine, subject, since, last_at, measure, next_at) VALUES (?, ?, ?, ?, ?, ?, ?)`,
 		ruleNo, engine, subject, w.since, w.lastAt, w.measure, w.nextAt)
-	return err
 }
 
 func deleteWatch(tx *store.Tx, ruleNo int64, engine, subject string) error {
-	_, err := tx.Exec(`DELETE`+sqlOneWatch, ruleNo, engine, subject)
-	return err
+	return tx.Do(`DELETE`+sqlOneWatch, ruleNo, engine, subject)
 }
 
 func deleteWatches(tx *store.Tx, ruleNo int64) error {
-	_, err := tx.Exec(`DELETE FROM automation_watches WHERE rule_no = ?`, ruleNo)
-	return err
+	return tx.Do(`DELETE FROM automation_watches WHERE rule_no = ?`, ruleNo)
 }
 
 type offlineAgent struct {

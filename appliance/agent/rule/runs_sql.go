@@ -131,9 +131,8 @@ ON CONFLICT DO NOTHING`, u.ID, u.ProjectNo, u.RuleNo, u.RuleName, u.Action, u.En
 }
 
 func updateRun(tx *store.Tx, u *Run) error {
-	_, err := tx.Exec(`UPDATE automation_runs SET target = ?, depth = ?, step = ?, repeats = ?, state = ?, outcome = ?, due_at = ?, acted_at = ?,
+	return tx.Do(`UPDATE automation_runs SET target = ?, depth = ?, step = ?, repeats = ?, state = ?, outcome = ?, due_at = ?, acted_at = ?,
 ended_at = ? WHERE run_no = ?`, u.Target, u.depth, u.step, u.repeats, u.State, u.Outcome, u.DueAt, u.ActedAt, u.EndedAt, u.No)
-	return err
 }
 
 // countEndedAlike counts the rule's runs for the same subject that have ended since then, with an outcome that ends in the text.
@@ -144,8 +143,7 @@ AND substr(outcome, -length(?4)) = ?4`, u.RuleNo, u.Subject, since, text).Scan(&
 }
 
 func linkCommand(tx *store.Tx, runNo, commandNo int64) error {
-	_, err := tx.Exec(`INSERT INTO automation_commands (command_no, run_no) VALUES (?, ?)`, commandNo, runNo)
-	return err
+	return tx.Do(`INSERT INTO automation_commands (command_no, run_no) VALUES (?, ?)`, commandNo, runNo)
 }
 
 func commandsOf(tx store.Reader, runNo int64, action string) (n int, err error) {
@@ -174,7 +172,7 @@ func anythingBefore(tx store.Reader, before time.Time) (found bool, err error) {
 }
 
 func deleteBefore(tx *store.Tx, before time.Time, limit int) (int, error) {
-	if _, err := tx.Exec(`DELETE`+sqlOldWatches, before); err != nil {
+	if err := tx.Do(`DELETE`+sqlOldWatches, before); err != nil {
 		return 0, err
 	}
 	res, err := tx.Exec(`DELETE FROM automation_runs WHERE run_no IN (`+sqlOldRuns+`)`, before, limit)

@@ -18,10 +18,10 @@ func latestRunTimes(tx store.Reader) (newest, nextPoll time.Time, err error) {
 
 // backdateRuns moves the runs of the future back, and makes all open ones due: each works out its wait anew.
 func backdateRuns(tx *store.Tx, by time.Duration) error {
-	_, err := tx.Exec(`UPDATE automation_runs SET created_at = created_at - ?2, acted_at = acted_at - ?2, ended_at = min(ended_at - ?2, ?1)
+	err := tx.Do(`UPDATE automation_runs SET created_at = created_at - ?2, acted_at = acted_at - ?2, ended_at = min(ended_at - ?2, ?1)
 WHERE created_at > ?1 OR acted_at > ?1`, tx.Now(), by.Microseconds())
 	if err == nil {
-		_, err = tx.Exec(`UPDATE automation_runs SET due_at = ?1 WHERE due_at > ?1 AND NOT on_hold`, tx.Now())
+		err = tx.Do(`UPDATE automation_runs SET due_at = ?1 WHERE due_at > ?1 AND NOT on_hold`, tx.Now())
 	}
 	return err
 }

@@ -43,44 +43,38 @@ func ListOverdue(tx store.Reader, projectNo int64) ([]Schedule, error) {
 
 // SetExpectation stores what is expected of a schedule.
 func SetExpectation(tx *store.Tx, no int64, e Expectation) error {
-	_, err := tx.Exec(`UPDATE schedules SET seen_at = ?, seen_task_no = ?, due_at = ?, overdue_at = ?, first_run_due = ? WHERE schedule_no = ?`,
+	return tx.Do(`UPDATE schedules SET seen_at = ?, seen_task_no = ?, due_at = ?, overdue_at = ?, first_run_due = ? WHERE schedule_no = ?`,
 		store.TimeOrNull(e.SeenAt), e.SeenTaskNo, store.TimeOrNull(e.DueAt), store.TimeOrNull(e.OverdueAt), e.FirstRunDue, no)
-	return err
 }
 
 // ExpectRun makes an enabled schedule await the run of that time, unless it awaits one already.
 func ExpectRun(tx *store.Tx, no int64, at time.Time) error {
-	_, err := tx.Exec(`UPDATE schedules SET due_at = ? WHERE schedule_no = ? AND due_at IS NULL AND is_enabled = 1`, at, no)
-	return err
+	return tx.Do(`UPDATE schedules SET due_at = ? WHERE schedule_no = ? AND due_at IS NULL AND is_enabled = 1`, at, no)
 }
 
 // ExpectRunAgain is ExpectRun for a run that later ones may have overtaken. An alert that is raised already stands for it too.
 func ExpectRunAgain(tx *store.Tx, no int64, at time.Time) error {
-	_, err := tx.Exec(`UPDATE schedules SET due_at = min(?1, coalesce(due_at, ?1)) WHERE schedule_no = ?2 AND overdue_at IS NULL AND is_enabled = 1`,
+	return tx.Do(`UPDATE schedules SET due_at = min(?1, coalesce(due_at, ?1)) WHERE schedule_no = ?2 AND overdue_at IS NULL AND is_enabled = 1`,
 		at, no)
-	return err
 }
 
 const sqlResetExpectations = `UPDATE schedules SET due_at = NULL WHERE due_at IS NOT NULL AND overdue_at IS NULL`
 
 // ResetExpectations lets every schedule without an alert count from now: after a restore, a run that seems to be missing may have come.
 func ResetExpectations(tx *store.Tx) error {
-	_, err := tx.Exec(sqlResetExpectations)
-	return err
+	return tx.Do(sqlResetExpectations)
 }
 
 // ResetAfterClockStep is ResetExpectations for runs that may never have been due. It spares those of our schedules that have used up
 // their last slot, since no later run would reveal the loss.
 func ResetAfterClockStep(tx *store.Tx) error {
-	_, err := tx.Exec(sqlResetExpectations+` AND NOT (scheduler = ? AND next_run_at IS NULL AND due_at <= ?)`, Own, tx.Now())
-	return err
+	return tx.Do(sqlResetExpectations+` AND NOT (scheduler = ? AND next_run_at IS NULL AND due_at <= ?)`, Own, tx.Now())
 }
 
 // CountRun counts a run that another scheduler has sent.
 func CountRun(tx *store.Tx, no int64, at time.Time) error {
-	_, err := tx.Exec(`UPDATE schedules SET total_runs = total_runs + 1, last_run_at = max(?1, coalesce(last_run_at, ?1)) WHERE schedule_no = ?2`,
+	return tx.Do(`UPDATE schedules SET total_runs = total_runs + 1, last_run_at = max(?1, coalesce(last_run_at, ?1)) WHERE schedule_no = ?2`,
 		at, no)
-	return err
 }
 
 // lastTaskState is the state of the task of a schedule's newest run; nil when no worker has reported that task.

@@ -60,26 +60,22 @@ func schedulesForUnexpectedTasks(tx store.Reader, projectNo int64) ([]Schedule, 
 // setRemoved is deleteSchedule that keeps the history. Nobody misses a disabled schedule. A one-time schedule leaves its scheduler
 // when it has run, so it is not kept at all.
 func setRemoved(tx *store.Tx, no int64) error {
-	_, err := tx.Exec(`UPDATE schedules SET `+sqlSetDeleted+`,
+	return tx.Do(`UPDATE schedules SET `+sqlSetDeleted+`,
 		removal = CASE WHEN kind = 'clocked' THEN NULL WHEN is_enabled THEN 'unexpected' ELSE 'expected' END WHERE schedule_no = ?2`, tx.Now(), no)
-	return err
 }
 
 func setRestored(tx *store.Tx, no int64, anchor time.Time) error {
-	_, err := tx.Exec(`UPDATE schedules SET deleted_at = NULL, removal = NULL, anchor_at = ? WHERE schedule_no = ?`, anchor, no)
-	return err
+	return tx.Do(`UPDATE schedules SET deleted_at = NULL, removal = NULL, anchor_at = ? WHERE schedule_no = ?`, anchor, no)
 }
 
 func setRemovalExpected(tx *store.Tx, no int64) error {
-	_, err := tx.Exec(`UPDATE schedules SET removal = 'expected' WHERE schedule_no = ?`, no)
-	return err
+	return tx.Do(`UPDATE schedules SET removal = 'expected' WHERE schedule_no = ?`, no)
 }
 
 // expectRemovalOf is setRemovalExpected for the schedule that its scheduler knew by the text.
 func expectRemovalOf(tx *store.Tx, projectNo int64, scheduler, known string) error {
-	_, err := tx.Exec(`UPDATE schedules INDEXED BY schedules_removed SET removal = 'expected' WHERE project_no = ? AND removal = 'unexpected'
+	return tx.Do(`UPDATE schedules INDEXED BY schedules_removed SET removal = 'expected' WHERE project_no = ? AND removal = 'unexpected'
 		AND scheduler = ? AND ? IN (external_id, name)`, projectNo, scheduler, known)
-	return err
 }
 
 // schedulesKeptLongEnough returns the removed schedules whose history may go.

@@ -14,7 +14,7 @@ func takeSnapshotRows(tx *store.Tx, from agent.Peer, at time.Time, snapshotID st
 		AND iif(json_valid(payload), payload ->> '$.external_snapshot_frame.snapshot_id', NULL) = ?`
 	parts, err := store.Column[string](tx, `SELECT payload FROM events`+frames+` ORDER BY event_no`, from.ProjectNo, at, from.AgentNo, snapshotID)
 	if err == nil {
-		_, err = tx.Exec(`UPDATE events SET payload = json_remove(payload, '$.external_snapshot_frame.schedules')`+frames,
+		err = tx.Do(`UPDATE events SET payload = json_remove(payload, '$.external_snapshot_frame.schedules')`+frames,
 			from.ProjectNo, at, from.AgentNo, snapshotID)
 	}
 	return parts, err
@@ -28,9 +28,8 @@ func schedulerAllowed(tx store.Reader, projectNo int64, scheduler string) (ok bo
 }
 
 func setReporter(tx *store.Tx, no int64, from agent.Peer) error {
-	_, err := tx.Exec(`UPDATE schedules SET reported_by = ?, reported_process = ?, reported_at = ? WHERE schedule_no = ?`,
+	return tx.Do(`UPDATE schedules SET reported_by = ?, reported_process = ?, reported_at = ? WHERE schedule_no = ?`,
 		from.AgentNo, from.Worker, tx.Now(), no)
-	return err
 }
 
 // schedulesAnsweredFor returns the schedules that are gone if this process does not list them. Processes of one agent may know

@@ -21,7 +21,7 @@ func insertSchedule(tx *store.Tx, s Schedule) (int64, error) {
 
 // updateSchedule stores every changeable field.
 func updateSchedule(tx *store.Tx, s Schedule) error {
-	_, err := tx.Exec(`UPDATE schedules SET engine = ?, name = ?, task_name = ?, kind = ?, expression = ?, timezone = ?, queue = ?,
+	return tx.Do(`UPDATE schedules SET engine = ?, name = ?, task_name = ?, kind = ?, expression = ?, timezone = ?, queue = ?,
 		priority = ?, args = ?, kwargs = ?, is_enabled = ?, catch_up = ?, external_id = ?, source = ?, source_hash = ?, anchor_at = ?,
 		decided_at = ?, next_run_at = ?, last_run_at = ?, total_runs = ?, consecutive_failures = ?, disabled_reason = ?, updated_at = ?,
 		day_rule = ?, seen_at = ?, due_at = ?, overdue_at = ?, active_since = ?, created_at = ?, sealed = ? WHERE schedule_no = ?`,
@@ -29,7 +29,6 @@ func updateSchedule(tx *store.Tx, s Schedule) error {
 		s.IsEnabled, string(s.CatchUp), s.ExternalID, s.Source, s.SourceHash, s.AnchorAt, s.DecidedAt, store.TimeOrNull(s.NextRunAt),
 		store.TimeOrNull(s.LastRunAt), s.TotalRuns, s.ConsecutiveFailures, s.DisabledReason, s.UpdatedAt, string(s.DayRule),
 		store.TimeOrNull(s.SeenAt), store.TimeOrNull(s.DueAt), store.TimeOrNull(s.OverdueAt), s.activeSince, s.CreatedAt, s.Sealed, s.No)
-	return err
 }
 
 // sqlSetDeleted takes the time as ?1.
@@ -38,8 +37,7 @@ const sqlSetDeleted = `deleted_at = ?1, is_enabled = 0, next_run_at = NULL, due_
 // deleteSchedule takes a schedule away: nothing finds it from here on, it fires no more, and its name is free. What is left
 // of it is purgeSchedule's.
 func deleteSchedule(tx *store.Tx, no int64) error {
-	_, err := tx.Exec(`UPDATE schedules SET `+sqlSetDeleted+`, removal = NULL WHERE schedule_no = ?2`, tx.Now(), no)
-	return err
+	return tx.Do(`UPDATE schedules SET `+sqlSetDeleted+`, removal = NULL WHERE schedule_no = ?2`, tx.Now(), no)
 }
 
 // What a deleted schedule leaves, in the order in which it goes: what waits in the buffer first.
@@ -61,23 +59,21 @@ func purgeSchedule(tx *store.Tx, no int64, limit int) (removed int, gone bool, e
 			return removed, false, nil
 		}
 	}
-	_, err = tx.Exec(`DELETE FROM schedules WHERE schedule_no = ? AND deleted_at IS NOT NULL`, no)
+	err = tx.Do(`DELETE FROM schedules WHERE schedule_no = ? AND deleted_at IS NOT NULL`, no)
 	return removed, err == nil, err
 }
 
 // setDecided stores what a decision or a rewind changes. A schedule that was disabled
 // stays without a next slot. A new run is awaited, unless an older one still is.
 func setDecided(tx *store.Tx, s Schedule) error {
-	_, err := tx.Exec(`UPDATE schedules SET decided_at = ?1, next_run_at = CASE WHEN is_enabled = 1 THEN ?2 END, last_run_at = ?3, total_runs = ?4,
+	return tx.Do(`UPDATE schedules SET decided_at = ?1, next_run_at = CASE WHEN is_enabled = 1 THEN ?2 END, last_run_at = ?3, total_runs = ?4,
 		due_at = iif(due_at IS NULL AND is_enabled = 1 AND total_runs < ?4, ?5, due_at), fired = ?7, created_at = ?8 WHERE schedule_no = ?6`,
 		s.DecidedAt, store.TimeOrNull(s.NextRunAt), store.TimeOrNull(s.LastRunAt), s.TotalRuns, tx.Now(), s.No, s.fired, s.CreatedAt)
-	return err
 }
 
 // setAllActiveSince keeps every schedule from catching up on slots before the time.
 func setAllActiveSince(tx *store.Tx, since time.Time) error {
-	_, err := tx.Exec(`UPDATE schedules SET active_since = ? WHERE is_enabled = 1`, since)
-	return err
+	return tx.Do(`UPDATE schedules SET active_since = ? WHERE is_enabled = 1`, since)
 }
 
 // SetDisabled disables a schedule by itself and says why. It reports whether it was enabled.
@@ -89,16 +85,14 @@ func SetDisabled(tx *store.Tx, no int64, reason string) (bool, error) {
 
 // CountFailure adds n to the schedule's consecutive failures; n 0 sets them to 0.
 func CountFailure(tx *store.Tx, no int64, n int) error {
-	_, err := tx.Exec(`UPDATE schedules SET consecutive_failures = CASE WHEN ? = 0 THEN 0 ELSE consecutive_failures + ? END
+	return tx.Do(`UPDATE schedules SET consecutive_failures = CASE WHEN ? = 0 THEN 0 ELSE consecutive_failures + ? END
 		WHERE schedule_no = ?`, n, n, no)
-	return err
 }
 
 // insertMisfire records slots that were passed over.
 func insertMisfire(tx *store.Tx, m Misfire) error {
-	_, err := tx.Exec(`INSERT INTO schedule_misfires (schedule_no, at, first_slot, last_slot, slots, reason) VALUES (?, ?, ?, ?, ?, ?)`,
+	return tx.Do(`INSERT INTO schedule_misfires (schedule_no, at, first_slot, last_slot, slots, reason) VALUES (?, ?, ?, ?, ?, ?)`,
 		m.ScheduleNo, m.At, m.FirstSlot, m.LastSlot, m.Slots, string(m.Reason))
-	return err
 }
 
 const sqlPruneMisfires = `DELETE FROM schedule_misfires WHERE misfire_no IN

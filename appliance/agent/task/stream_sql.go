@@ -31,7 +31,7 @@ VALUES (?1, ?2, 'Celery events', 'none' || hex(randomblob(30)), '0', 'unknown', 
 		return s, err
 	}
 	s.AgentNo = res.LastInsertID()
-	_, err = tx.Exec(`INSERT INTO event_streams (project_no, agent_no, state, since, cause, problem) VALUES (?, ?, 'off', ?, '', '')`,
+	err = tx.Do(`INSERT INTO event_streams (project_no, agent_no, state, since, cause, problem) VALUES (?, ?, 'off', ?, '', '')`,
 		projectNo, s.AgentNo, tx.Now())
 	return s, err
 }
@@ -47,10 +47,10 @@ func SetStreamInterrupted(tx *store.Tx, projectNo int64, heardUntil time.Time, p
 	if _, err := EnsureStream(tx, projectNo); err != nil {
 		return err
 	}
-	_, err := tx.Exec(`UPDATE event_streams SET since = iif(state = 'interrupted', since, ?2), heard_until = coalesce(?3, heard_until),
+	err := tx.Do(`UPDATE event_streams SET since = iif(state = 'interrupted', since, ?2), heard_until = coalesce(?3, heard_until),
 cause = iif(state = 'listening', ?4, cause), problem = ?4, state = 'interrupted' WHERE project_no = ?1`, projectNo, tx.Now(), heardUntil, problem)
 	if err == nil {
-		_, err = tx.Exec(sqlStreamWorkersUnheard, projectNo, tx.Now())
+		err = tx.Do(sqlStreamWorkersUnheard, projectNo, tx.Now())
 	}
 	return err
 }
@@ -60,8 +60,7 @@ func RestartStream(tx *store.Tx, projectNo int64) error {
 	if err := SetStreamInterrupted(tx, projectNo, time.Time{}, ServerStopped); err != nil {
 		return err
 	}
-	_, err := tx.Exec(`UPDATE event_streams SET since = ? WHERE project_no = ?`, tx.Now(), projectNo)
-	return err
+	return tx.Do(`UPDATE event_streams SET since = ? WHERE project_no = ?`, tx.Now(), projectNo)
 }
 
 // ServerStopped is a cause of a gap.
@@ -69,14 +68,13 @@ const ServerStopped = "the server was not running"
 
 // TurnStreamOff records that the server is not meant to listen. The workers are judged by when they were last seen again.
 func TurnStreamOff(tx *store.Tx, projectNo int64) error {
-	_, err := tx.Exec(`UPDATE event_streams SET state = 'off', since = ?2, cause = 'they were turned off', problem = ''
+	err := tx.Do(`UPDATE event_streams SET state = 'off', since = ?2, cause = 'they were turned off', problem = ''
 WHERE project_no = ?1 AND state <> 'off'`, projectNo, tx.Now())
 	if err != nil {
 		return err
 	}
-	_, err = tx.Exec(`UPDATE workers SET by_stream = 0, offline_reason = nullif(offline_reason, 'not_listening'), events_off_since = NULL,
+	return tx.Do(`UPDATE workers SET by_stream = 0, offline_reason = nullif(offline_reason, 'not_listening'), events_off_since = NULL,
 name_shared_since = NULL, lists_queues = 0 WHERE project_no = ? AND (by_stream OR events_off_since IS NOT NULL OR name_shared_since IS NOT NULL)`, projectNo)
-	return err
 }
 
 // sqlGaps has the open gap too, which ends at ?2. Turning the events off opens one only for the tasks that were under way.

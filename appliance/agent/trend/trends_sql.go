@@ -17,8 +17,7 @@ func appendJournal(tx *store.Tx, projectNo int64, j *Journal) error {
 		}
 		return tx.ExecLazily(reading{j.source, tx.Now().Unix() / 60}, insert, projectNo, j.entries)
 	}
-	_, err := tx.Exec(insert, projectNo, j.entries)
-	return err
+	return tx.Do(insert, projectNo, j.entries)
 }
 
 func anyJournal(tx store.Reader) (found bool, err error) {
@@ -45,8 +44,7 @@ func journalOfProject(tx store.Reader, projectNo int64) (entries []byte, err err
 }
 
 func deleteJournal(tx *store.Tx, through int64) error {
-	_, err := tx.Exec(`DELETE FROM trend_journal WHERE row_no <= ?`, through)
-	return err
+	return tx.Do(`DELETE FROM trend_journal WHERE row_no <= ?`, through)
 }
 
 func seconds(d time.Duration) int64 { return int64(d / time.Second) }
@@ -59,9 +57,8 @@ func selectBucket(tx store.Reader, p place) (cells []byte, err error) {
 }
 
 func putBucket(tx *store.Tx, p place, cells []byte) error {
-	_, err := tx.Exec(`INSERT INTO trend_buckets (project_no, dimension, seconds, starts_at, cells) VALUES (?, ?, ?, ?, ?)
+	return tx.Do(`INSERT INTO trend_buckets (project_no, dimension, seconds, starts_at, cells) VALUES (?, ?, ?, ?, ?)
 		ON CONFLICT DO UPDATE SET cells = excluded.cells`, p.projectNo, string(p.by), seconds(p.width), p.start, cells)
-	return err
 }
 
 // selectBuckets returns one bucket for each step, nil where there is none.

@@ -34,6 +34,6 @@ func commandRecords(tx store.Reader, job uuid.UUID) ([]*pb.CommandRecord, error)
 
 // insertCommand stores a decided command.
 func insertCommand(tx *store.Tx, c StoredCommand) error {
-	return exec(tx, "INSERT INTO commands("+commandColumns+") VALUES(?, ?, ?, ?, ?, ?, ?, ?)",
+	return tx.Do("INSERT INTO commands("+commandColumns+") VALUES(?, ?, ?, ?, ?, ?, ?, ?)",
 		c.ID, store.IDOrNull(c.JobID), c.Payload, c.Digest, c.Unreadable, int64(c.Status), archive.Column(&c.Error), c.DecidedAt)
 }

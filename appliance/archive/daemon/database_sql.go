@@ -64,9 +64,8 @@ func prepareDatabase(ctx context.Context, db *store.DB, client uuid.UUID) error 
 			if client == uuid.Nil {
 				client = uuid.New()
 			}
-			_, err = tx.Exec("INSERT INTO identity(one, client_id, state_epoch, created_at) VALUES(1, ?, ?, ?)",
+			return tx.Do("INSERT INTO identity(one, client_id, state_epoch, created_at) VALUES(1, ?, ?, ?)",
 				client, uuid.New(), tx.Now())
-			return err
 		case err != nil:
 			return err
 		case client != uuid.Nil && client != stored:
@@ -74,12 +73,6 @@ func prepareDatabase(ctx context.Context, db *store.DB, client uuid.UUID) error 
 		}
 		return nil
 	})
-}
-
-// exec runs a statement whose result does not matter.
-func exec(tx *store.Tx, query string, args ...any) error {
-	_, err := tx.Exec(query, args...)
-	return err
 }
 
 // deleteExpired deletes what is kept only to recognise repetitions: ended jobs with all that belongs to them, and
@@ -93,7 +86,7 @@ func deleteExpired(tx *store.Tx, before time.Time, limit int) (bool, error) {
 	}
 	for _, id := range jobs {
 		for _, table := range jobTables {
-			if err := exec(tx, "DELETE FROM "+table+" WHERE job_id = ?", id); err != nil {
+			if err := tx.Do("DELETE FROM "+table+" WHERE job_id = ?", id); err != nil {
 				return false, err
 			}
 		}

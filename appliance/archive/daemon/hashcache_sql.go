@@ -84,7 +84,7 @@ func (h hashes) use(ctx context.Context, keys []hashcache.Key) error {
 	}
 	return h.db.Update(ctx, "daemon.hash_cache_used", func(tx *store.Tx) error {
 		for _, k := range keys {
-			if _, err := tx.Exec(`UPDATE hash_cache SET used_at = ? WHERE device = ? AND inode = ? AND key = ?`, tx.Now(), wide(k.Device),
+			if err := tx.Do(`UPDATE hash_cache SET used_at = ? WHERE device = ? AND inode = ? AND key = ?`, tx.Now(), wide(k.Device),
 				wide(k.Inode), proven); err != nil {
 				return err
 			}
@@ -113,7 +113,7 @@ func (h hashes) Put(ctx context.Context, entries []hashcache.Entry) error {
 		}
 		for _, e := range entries {
 			values[e.Key] = values[e.Key].Merge(e.Value)
-			_, err := tx.Exec(`INSERT INTO hash_cache(device, inode, size, mtime_ns, ctime_ns, key, value, used_at) VALUES(?, ?, ?, ?, ?, ?, ?, ?)
+			err := tx.Do(`INSERT INTO hash_cache(device, inode, size, mtime_ns, ctime_ns, key, value, used_at) VALUES(?, ?, ?, ?, ?, ?, ?, ?)
 				ON CONFLICT (device, inode, key) DO UPDATE SET size = excluded.size, mtime_ns = excluded.mtime_ns, ctime_ns = excluded.ctime_ns,
 					value = excluded.value, used_at = excluded.used_at`,
 				wide(e.Key.Device), wide(e.Key.Inode), e.Key.Size, e.Key.MtimeNS, e.Key.CtimeNS, proven, values[e.Key].Bytes(), tx.Now())

@@ -21,16 +21,16 @@ func selectIdentity(tx store.Reader) (Identity, error) {
 
 // setLastGeneration stores the generation; a lower one than is stored changes nothing.
 func setLastGeneration(tx *store.Tx, generation uint64) error {
-	return exec(tx, "UPDATE identity SET last_generation = max(last_generation, ?)", int64(generation))
+	return tx.Do("UPDATE identity SET last_generation = max(last_generation, ?)", int64(generation))
 }
 
 // setReconnect stores what control said about coming back.
 func setReconnect(tx *store.Tx, r Reconnect) error {
-	return exec(tx, "UPDATE identity SET reconnect_initial = ?, reconnect_cap = ?, stable_reset = ?",
+	return tx.Do("UPDATE identity SET reconnect_initial = ?, reconnect_cap = ?, stable_reset = ?",
 		r.Initial.Microseconds(), r.Cap.Microseconds(), r.StableReset.Microseconds())
 }
 
 // setInventory stores the inventory's revision and the change token it stands for.
 func setInventory(tx *store.Tx, revision uint64, token string) error {
-	return exec(tx, "UPDATE identity SET inventory_revision = ?, inventory_token = ?", int64(revision), token)
+	return tx.Do("UPDATE identity SET inventory_revision = ?, inventory_token = ?", int64(revision), token)
 }

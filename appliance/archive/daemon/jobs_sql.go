@@ -45,7 +45,7 @@ func closingJobs(tx store.Reader) ([]uuid.UUID, error) {
 
 // InsertJob stores a new job.
 func InsertJob(tx *store.Tx, j JobRow) error {
-	return exec(tx, "INSERT INTO jobs("+jobColumns+") VALUES(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
+	return tx.Do("INSERT INTO jobs("+jobColumns+") VALUES(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
 		j.ID, archive.Column(&j.Definition), j.Digest, int64(j.Role), int64(j.Revision), int64(j.Sequence), int64(j.ConfirmedRevision),
 		int64(j.ConfirmedSequence), int64(j.TrimmedThrough), int64(j.State), j.Committed, j.CommitEvidenceSHA256, j.Undone, j.Ended,
 		j.Closing, j.EndedAt)
@@ -84,14 +84,14 @@ func jobLeases(tx store.Reader, job uuid.UUID) ([]Lease, error) {
 
 // putLease inserts or replaces the lease.
 func putLease(tx *store.Tx, l Lease) error {
-	return exec(tx, "INSERT INTO leases("+leaseColumns+`) VALUES(?, ?, ?, ?, ?, ?, ?, ?)
+	return tx.Do("INSERT INTO leases("+leaseColumns+`) VALUES(?, ?, ?, ?, ?, ?, ?, ?)
 		ON CONFLICT(command_id) DO UPDATE SET state = excluded.state, started = excluded.started, end_sequence = excluded.end_sequence`,
 		l.CommandID, l.JobID, int64(l.Kind), int64(l.Step), int64(l.Attempt), int64(l.State), l.Started, int64(l.EndSequence))
 }
 
 // settleCancelled gives the step leases that the CancelJob closed their terminal event: that of the cancel.
 func settleCancelled(tx *store.Tx, cancel Lease) error {
-	return exec(tx, "UPDATE leases SET end_sequence = ? WHERE job_id = ? AND state = ? AND end_sequence = 0",
+	return tx.Do("UPDATE leases SET end_sequence = ? WHERE job_id = ? AND state = ? AND end_sequence = 0",
 		cancel.EndSequence, cancel.JobID, pb.LeaseState_LEASE_STATE_SETTLED)
 }
 
@@ -108,6 +108,6 @@ func selectCommitRecord(tx store.Reader, job uuid.UUID) (*CommitRecord, error) {
 
 // putCommitRecord stores the job's one commit record; Conflict when it has one.
 func putCommitRecord(tx *store.Tx, job uuid.UUID, c CommitRecord) error {
-	return exec(tx, "INSERT INTO commit_records(job_id, commit_id, step, verify_sha256, action, written_at) VALUES(?, ?, ?, ?, ?, ?)",
+	return tx.Do("INSERT INTO commit_records(job_id, commit_id, step, verify_sha256, action, written_at) VALUES(?, ?, ?, ?, ?, ?)",
 		job, c.CommitID, int64(c.Step), c.VerifyEvidenceSHA256, c.Action, tx.Now())
 }

@@ -61,7 +61,7 @@ func journalSummary(tx store.Reader, job uuid.UUID) (*pb.JournalSummary, error) 
 // PutJournal inserts entries, or replaces those with the same key.
 func PutJournal(tx *store.Tx, job uuid.UUID, entries []JournalEntry) error {
 	for _, e := range entries {
-		if err := exec(tx, "INSERT INTO journal(job_id, "+journalColumns+`) VALUES(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
+		if err := tx.Do("INSERT INTO journal(job_id, "+journalColumns+`) VALUES(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
 			ON CONFLICT(job_id, step, idx, name) DO UPDATE SET root_id = excluded.root_id, temp_name = excluded.temp_name,
 			temp_root_id = excluded.temp_root_id, method = excluded.method, device = excluded.device, inode = excluded.inode,
 			size = excluded.size, mtime_ns = excluded.mtime_ns, sha256 = excluded.sha256, state = excluded.state,

@@ -74,7 +74,7 @@ func selectBacklogs(tx store.Reader) ([]backlog, error) {
 
 // insertEvent stores a new event.
 func insertEvent(tx *store.Tx, e *pb.JobEvent) error {
-	return exec(tx, "INSERT INTO outbox(job_id, sequence, command_id, kind, step, event, sent, acked) VALUES(?, ?, ?, ?, ?, ?, 0, 0)",
+	return tx.Do("INSERT INTO outbox(job_id, sequence, command_id, kind, step, event, sent, acked) VALUES(?, ?, ?, ?, ?, ?, 0, 0)",
 		uuid.MustParse(e.GetJobId()), e.GetSequence(), uuid.MustParse(e.GetCommandId()), e.GetKind(), e.GetStep(), archive.Column(&e))
 }
 
@@ -95,7 +95,7 @@ func markSent(tx *store.Tx, job uuid.UUID, events []OutboxEvent) error {
 		if e.Sent {
 			continue
 		}
-		if err := exec(tx, "UPDATE outbox SET sent = 1 WHERE job_id = ? AND sequence = ?", job, e.Event.GetSequence()); err != nil {
+		if err := tx.Do("UPDATE outbox SET sent = 1 WHERE job_id = ? AND sequence = ?", job, e.Event.GetSequence()); err != nil {
 			return err
 		}
 	}
@@ -113,12 +113,12 @@ func dropOutbox(tx *store.Tx, job uuid.UUID) (highest uint64, err error) {
 	if err := tx.QueryRow("SELECT coalesce(max(sequence), 0) FROM outbox WHERE job_id = ? AND acked = 0", job).Scan(&highest); err != nil {
 		return 0, err
 	}
-	return highest, exec(tx, "DELETE FROM outbox WHERE job_id = ? AND acked = 0", job)
+	return highest, tx.Do("DELETE FROM outbox WHERE job_id = ? AND acked = 0", job)
 }
 
 // dropEventsAbove removes the job's events above the sequence.
 func dropEventsAbove(tx *store.Tx, job uuid.UUID, sequence uint64) error {
-	return exec(tx, "DELETE FROM outbox WHERE job_id = ? AND sequence > ?", job, int64(sequence))
+	return tx.Do("DELETE FROM outbox WHERE job_id = ? AND sequence > ?", job, int64(sequence))
 }
 
 // trimEvents drops confirmed PROGRESS, STALLED and RESUMED events beyond the newest keep of the job and returns
@@ -131,5 +131,5 @@ func trimEvents(tx *store.Tx, job uuid.UUID, keep int) (uint64, error) {
 	if ok, err := store.Found(err); !ok {
 		return 0, err
 	}
-	return through, exec(tx, "DELETE FROM outbox WHERE job_id = ? AND acked = 1 AND "+kinds+" AND sequence <= ?", job, int64(through))
+	return through, tx.Do("DELETE FROM outbox WHERE job_id = ? AND acked = 1 AND "+kinds+" AND sequence <= ?", job, int64(through))
 }

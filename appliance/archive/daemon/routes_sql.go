@@ -40,7 +40,7 @@ func selectRouteUpdates(tx store.Reader, id uuid.UUID, side pb.ParticipantRole, 
 
 // putRoute inserts or replaces one side of a route.
 func putRoute(tx *store.Tx, r RouteRow) error {
-	return exec(tx, "INSERT INTO routes("+routeColumns+`) VALUES(?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
+	return tx.Do("INSERT INTO routes("+routeColumns+`) VALUES(?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
 		ON CONFLICT(route_id, side) DO UPDATE SET route = excluded.route, command_id = excluded.command_id,
 		probe_nonce = excluded.probe_nonce, last_sequence = excluded.last_sequence, acked_sequence = excluded.acked_sequence,
 		state = excluded.state, remove_provisioned = excluded.remove_provisioned`,
@@ -50,11 +50,11 @@ func putRoute(tx *store.Tx, r RouteRow) error {
 
 // trimRouteUpdates deletes the updates of the side through the sequence.
 func trimRouteUpdates(tx *store.Tx, id uuid.UUID, side pb.ParticipantRole, through uint64) error {
-	return exec(tx, "DELETE FROM route_outbox WHERE route_id = ? AND side = ? AND sequence <= ?", id, int64(side), int64(through))
+	return tx.Do("DELETE FROM route_outbox WHERE route_id = ? AND side = ? AND sequence <= ?", id, int64(side), int64(through))
 }
 
 // insertRouteUpdate stores a new update.
 func insertRouteUpdate(tx *store.Tx, u *pb.RouteUpdate) error {
-	return exec(tx, "INSERT INTO route_outbox(route_id, side, sequence, update_blob) VALUES(?, ?, ?, ?)",
+	return tx.Do("INSERT INTO route_outbox(route_id, side, sequence, update_blob) VALUES(?, ?, ?, ?)",
 		uuid.MustParse(u.GetRouteId()), u.GetSide(), u.GetSequence(), archive.Column(&u))
 }

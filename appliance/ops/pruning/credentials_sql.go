@@ -18,7 +18,7 @@ var sqlBackdateCredentials = []string{
 // BackdateCredentials prepares for confirming an earlier date, which must not revive a credential or prolong a short-lived one.
 func BackdateCredentials(tx *store.Tx, r date.Reading) error {
 	for _, statement := range sqlBackdateCredentials {
-		if _, err := tx.Exec(statement, r.Now, r.Machine); err != nil {
+		if err := tx.Do(statement, r.Now, r.Machine); err != nil {
 			return err
 		}
 	}

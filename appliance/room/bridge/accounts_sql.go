@@ -48,21 +48,21 @@ func selectChannelsOf(tx store.Reader, personNo int64) ([]userChannel, error) {
 }
 
 func putAccount(tx *store.Tx, bridgeNo int64, u chat.User, guestName string) error {
-	return exec(tx, `INSERT INTO bridge_accounts (id, bridge_no, external_id, name, guest_name) VALUES (?1, ?2, ?3, ?4, ?5)
+	return tx.Do(`INSERT INTO bridge_accounts (id, bridge_no, external_id, name, guest_name) VALUES (?1, ?2, ?3, ?4, ?5)
 		ON CONFLICT DO UPDATE SET name = ?4, guest_name = ?5 WHERE name <> ?4`, uuid.New(), bridgeNo, u.ID, u.Name, guestName)
 }
 
 // setGuest records whether an account is in the room as a guest.
 func setGuest(tx *store.Tx, roomNo, accountNo int64, isGuest bool) error {
 	if isGuest {
-		return exec(tx, `INSERT OR IGNORE INTO bridge_guests (room_no, account_no) VALUES (?, ?)`, roomNo, accountNo)
+		return tx.Do(`INSERT OR IGNORE INTO bridge_guests (room_no, account_no) VALUES (?, ?)`, roomNo, accountNo)
 	}
-	return exec(tx, `DELETE FROM bridge_guests WHERE room_no = ? AND account_no = ?`, roomNo, accountNo)
+	return tx.Do(`DELETE FROM bridge_guests WHERE room_no = ? AND account_no = ?`, roomNo, accountNo)
 }
 
 // markAdvised reports whether the advice is new for its thread or message, and within the account's limit.
 func markAdvised(tx *store.Tx, accountNo int64, rootID, advice string, limit int) (due bool, err error) {
-	err = exec(tx, `DELETE FROM bridge_advice WHERE account_no = ? AND created_at <= ?`, accountNo, tx.Now().Add(-advicePeriod))
+	err = tx.Do(`DELETE FROM bridge_advice WHERE account_no = ? AND created_at <= ?`, accountNo, tx.Now().Add(-advicePeriod))
 	if err != nil {
 		return false, err
 	}
@@ -72,7 +72,7 @@ func markAdvised(tx *store.Tx, accountNo int64, rootID, advice string, limit int
 }
 
 func putCode(tx *store.Tx, bridgeNo, personNo int64, hash string, expires time.Time) error {
-	return exec(tx, `REPLACE INTO bridge_link_codes (bridge_no, person_no, code_hash, expires_at) VALUES (?, ?, ?, ?)`,
+	return tx.Do(`REPLACE INTO bridge_link_codes (bridge_no, person_no, code_hash, expires_at) VALUES (?, ?, ?, ?)`,
 		bridgeNo, personNo, hash, expires)
 }
 
@@ -83,23 +83,23 @@ func claimCode(tx *store.Tx, bridgeNo, accountNo int64, hash string) (user strin
 	if err != nil {
 		return "", err
 	}
-	return user, exec(tx, `UPDATE OR REPLACE bridge_link_codes SET account_no = ?, expires_at = ? WHERE bridge_no = ? AND code_hash = ?`,
+	return user, tx.Do(`UPDATE OR REPLACE bridge_link_codes SET account_no = ?, expires_at = ? WHERE bridge_no = ? AND code_hash = ?`,
 		accountNo, tx.Now().Add(linkLifetime), bridgeNo, hash)
 }
 
 func deleteUnclaimedCode(tx *store.Tx, hash string) error {
-	return exec(tx, `DELETE FROM bridge_link_codes WHERE code_hash = ? AND account_no IS NULL`, hash)
+	return tx.Do(`DELETE FROM bridge_link_codes WHERE code_hash = ? AND account_no IS NULL`, hash)
 }
 
 // setLink links an account, or with personNo 0 unlinks it. Its claim and its time as a guest end.
 func setLink(tx *store.Tx, accountNo, personNo int64) error {
-	if err := exec(tx, `DELETE FROM bridge_link_codes WHERE account_no = ?`, accountNo); err != nil {
+	if err := tx.Do(`DELETE FROM bridge_link_codes WHERE account_no = ?`, accountNo); err != nil {
 		return err
 	}
-	if err := exec(tx, `DELETE FROM bridge_guests WHERE account_no = ?`, accountNo); err != nil {
+	if err := tx.Do(`DELETE FROM bridge_guests WHERE account_no = ?`, accountNo); err != nil {
 		return err
 	}
-	return exec(tx, `UPDATE bridge_accounts SET person_no = nullif(?1, 0), linked_at = iif(?1, ?2, NULL) WHERE account_no = ?3`,
+	return tx.Do(`UPDATE bridge_accounts SET person_no = nullif(?1, 0), linked_at = iif(?1, ?2, NULL) WHERE account_no = ?3`,
 		personNo, tx.Now(), accountNo)
 }
 

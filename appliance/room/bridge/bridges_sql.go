@@ -47,11 +47,6 @@ func selectCurrentPair(tx store.Reader, b Bridge, channelID string) (Pair, error
 		AND (SELECT revision FROM bridges WHERE bridge_no = ?1) = ?3`, b.no, channelID, b.revision))
 }
 
-func exec(tx *store.Tx, query string, args ...any) error {
-	_, err := tx.Exec(query, args...)
-	return err
-}
-
 func insertBridge(tx *store.Tx, b Bridge) (int64, error) {
 	res, err := tx.Exec(`INSERT INTO bridges (id, name, kind, url, account_id, account_name, sealed, created_at)
 		VALUES (?, ?, ?, ?, ?, ?, ?, ?)`, b.ID, b.Name, b.Kind, b.URL, b.Account.ID, b.Account.Name, b.sealed, tx.Now())
@@ -59,10 +54,10 @@ func insertBridge(tx *store.Tx, b Bridge) (int64, error) {
 }
 
 func updateBridge(tx *store.Tx, b Bridge) error {
-	err := exec(tx, `UPDATE bridges SET name = ?1, sealed = ?2, is_enabled = ?3, is_behind = is_behind OR NOT ?3, revision = revision + 1
+	err := tx.Do(`UPDATE bridges SET name = ?1, sealed = ?2, is_enabled = ?3, is_behind = is_behind OR NOT ?3, revision = revision + 1
 		WHERE bridge_no = ?4`, b.Name, b.sealed, b.Enabled, b.no)
 	if err == nil && !b.Enabled { // what is asked meanwhile must not run days later
-		err = exec(tx, `UPDATE bridge_pairs SET replayed = coalesce(replayed, 0) WHERE bridge_no = ?`, b.no)
+		err = tx.Do(`UPDATE bridge_pairs SET replayed = coalesce(replayed, 0) WHERE bridge_no = ?`, b.no)
 	}
 	if err != nil {
 		return err
@@ -71,21 +66,21 @@ func updateBridge(tx *store.Tx, b Bridge) error {
 }
 
 func invalidateCasts(tx *store.Tx, bridgeNo int64) error {
-	return exec(tx, `UPDATE rooms SET cast_revision = random() WHERE room_no IN (SELECT room_no FROM bridge_pairs WHERE bridge_no = ?)`, bridgeNo)
+	return tx.Do(`UPDATE rooms SET cast_revision = random() WHERE room_no IN (SELECT room_no FROM bridge_pairs WHERE bridge_no = ?)`, bridgeNo)
 }
 
 func deleteBridge(tx *store.Tx, no int64) error {
-	return exec(tx, `DELETE FROM bridges WHERE bridge_no = ?`, no)
+	return tx.Do(`DELETE FROM bridges WHERE bridge_no = ?`, no)
 }
 
 func setBridgeError(tx *store.Tx, b Bridge, text string) error {
-	return exec(tx, `UPDATE bridges SET error = ?1, failing_since = iif(?1 = '', NULL, coalesce(failing_since, ?2))
+	return tx.Do(`UPDATE bridges SET error = ?1, failing_since = iif(?1 = '', NULL, coalesce(failing_since, ?2))
 		WHERE bridge_no = ?3 AND revision = ?4 AND error <> ?1`, text, tx.Now(), b.no, b.revision)
 }
 
 // setBehind does not let the old connection of a changed bridge call it caught up.
 func setBehind(tx *store.Tx, b Bridge, behind bool) error {
-	return exec(tx, `UPDATE bridges SET is_behind = ?1 WHERE bridge_no = ?2 AND is_behind <> ?1 AND (?1 OR revision = ?3)`,
+	return tx.Do(`UPDATE bridges SET is_behind = ?1 WHERE bridge_no = ?2 AND is_behind <> ?1 AND (?1 OR revision = ?3)`,
 		behind, b.no, b.revision)
 }
 
@@ -95,41 +90,41 @@ func isBehind(tx store.Reader, bridgeNo int64) (behind bool, err error) {
 }
 
 func putPair(tx *store.Tx, bridgeNo, roomNo int64, c chat.Channel) error {
-	return exec(tx, `INSERT INTO bridge_pairs (bridge_no, room_no, channel_id, channel_name, is_private, members, cursor, created_at)
+	return tx.Do(`INSERT INTO bridge_pairs (bridge_no, room_no, channel_id, channel_name, is_private, members, cursor, created_at)
 		VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8) ON CONFLICT DO UPDATE SET channel_name = ?4, is_private = ?5, members = ?6, cursor = ?7,
 		replayed = NULL, is_broken = 0, error = '', failing_since = NULL`, bridgeNo, roomNo, c.ID, c.Name, c.Private, c.Members, c.Cursor, tx.Now())
 }
 
 // movePair keeps the backlog, which can be in the new channel already only after a restore. Advice belongs to threads of the old one.
 func movePair(tx *store.Tx, pairNo int64, channelID string) error {
-	if err := exec(tx, `DELETE FROM bridge_outbox WHERE pair_no = ? AND action = 'advise'`, pairNo); err != nil {
+	if err := tx.Do(`DELETE FROM bridge_outbox WHERE pair_no = ? AND action = 'advise'`, pairNo); err != nil {
 		return err
 	}
-	if err := exec(tx, `UPDATE bridge_outbox SET first_attempt_at = NULL WHERE pair_no = ? AND rejection = ''
+	if err := tx.Do(`UPDATE bridge_outbox SET first_attempt_at = NULL WHERE pair_no = ? AND rejection = ''
 		AND pair_no NOT IN (SELECT pair_no FROM bridge_pairs WHERE doubt_until IS NOT NULL)`, pairNo); err != nil {
 		return err
 	}
-	return exec(tx, `UPDATE bridge_pairs SET channel_id = ? WHERE pair_no = ?`, channelID, pairNo)
+	return tx.Do(`UPDATE bridge_pairs SET channel_id = ? WHERE pair_no = ?`, channelID, pairNo)
 }
 
 func deletePair(tx *store.Tx, p Pair) error {
 	if err := invalidateCasts(tx, p.bridgeNo); err != nil {
 		return err
 	}
-	return exec(tx, `DELETE FROM bridge_pairs WHERE pair_no = ?`, p.no)
+	return tx.Do(`DELETE FROM bridge_pairs WHERE pair_no = ?`, p.no)
 }
 
 func setCursor(tx *store.Tx, pairNo int64, cursor string) error {
-	return exec(tx, `UPDATE bridge_pairs SET cursor = ?1 WHERE pair_no = ?2 AND ?1 NOT IN ('', cursor)`, cursor, pairNo)
+	return tx.Do(`UPDATE bridge_pairs SET cursor = ?1 WHERE pair_no = ?2 AND ?1 NOT IN ('', cursor)`, cursor, pairNo)
 }
 
 func setPairError(tx *store.Tx, pairNo int64, text string) error {
-	return exec(tx, `UPDATE bridge_pairs SET error = ?1, failing_since = iif(?1 = '', NULL, coalesce(failing_since, ?2))
+	return tx.Do(`UPDATE bridge_pairs SET error = ?1, failing_since = iif(?1 = '', NULL, coalesce(failing_since, ?2))
 		WHERE pair_no = ?3 AND NOT is_broken AND error <> ?1`, text, tx.Now(), pairNo)
 }
 
 func breakPair(tx *store.Tx, pairNo int64, reason string) error {
-	return exec(tx, `UPDATE bridge_pairs SET is_broken = 1, error = ?, failing_since = coalesce(failing_since, ?) WHERE pair_no = ?`,
+	return tx.Do(`UPDATE bridge_pairs SET is_broken = 1, error = ?, failing_since = coalesce(failing_since, ?) WHERE pair_no = ?`,
 		reason, tx.Now(), pairNo)
 }
 
@@ -148,19 +143,19 @@ func swapEpoch(tx *store.Tx, epoch string) (bool, error) {
 }
 
 func markAllInDoubt(tx *store.Tx, until time.Time) error {
-	err := exec(tx, `UPDATE bridge_pairs AS p SET replayed = coalesce(replayed, 0), doubt_until = ?,
+	err := tx.Do(`UPDATE bridge_pairs AS p SET replayed = coalesce(replayed, 0), doubt_until = ?,
 		doubt_since = (SELECT created_at FROM room_items i WHERE i.room_no = p.room_no ORDER BY position DESC LIMIT 1)`, until)
 	if err != nil {
 		return err
 	}
-	if err := exec(tx, `DELETE FROM bridge_link_codes`); err != nil {
+	if err := tx.Do(`DELETE FROM bridge_link_codes`); err != nil {
 		return err
 	}
-	return exec(tx, `UPDATE bridge_outbox SET first_attempt_at = created_at WHERE first_attempt_at IS NULL`)
+	return tx.Do(`UPDATE bridge_outbox SET first_attempt_at = created_at WHERE first_attempt_at IS NULL`)
 }
 
 func countReplayed(tx *store.Tx, pairNo int64) error {
-	return exec(tx, `UPDATE bridge_pairs SET replayed = replayed + 1 WHERE pair_no = ? AND replayed IS NOT NULL`, pairNo)
+	return tx.Do(`UPDATE bridge_pairs SET replayed = replayed + 1 WHERE pair_no = ? AND replayed IS NOT NULL`, pairNo)
 }
 
 // wasRestored reports whether the pair has ever been through a restore or a takeover.
@@ -173,7 +168,7 @@ func endReplay(tx *store.Tx, pairNo int64) (replayed int, err error) {
 	if err := tx.QueryRow(`SELECT replayed FROM bridge_pairs WHERE pair_no = ?`, pairNo).Scan(&replayed); err != nil {
 		return 0, err
 	}
-	return replayed, exec(tx, `UPDATE bridge_pairs SET replayed = NULL WHERE pair_no = ?`, pairNo)
+	return replayed, tx.Do(`UPDATE bridge_pairs SET replayed = NULL WHERE pair_no = ?`, pairNo)
 }
 
 func selectAgents(tx store.Reader, by room.Actor, bridgeNo int64) ([]Agent, error) {
@@ -189,7 +184,7 @@ func setAllowed(tx *store.Tx, bridgeNo, agentNo int64, allow bool) error {
 	if allow {
 		query = `INSERT OR IGNORE INTO bridge_agents (bridge_no, room_agent_no) VALUES (?, ?)`
 	}
-	if err := exec(tx, query, bridgeNo, agentNo); err != nil {
+	if err := tx.Do(query, bridgeNo, agentNo); err != nil {
 		return err
 	}
 	return invalidateCasts(tx, bridgeNo)

@@ -95,7 +95,7 @@ func selectRecent(tx store.Reader, p Pair, limit int) ([]chat.Copy, error) {
 }
 
 func putMessage(tx *store.Tx, p Pair, m message) error {
-	return exec(tx, `INSERT INTO bridge_messages (bridge_no, channel_id, external_id, root_id, item_no, thread_no, part, author_id,
+	return tx.Do(`INSERT INTO bridge_messages (bridge_no, channel_id, external_id, root_id, item_no, thread_no, part, author_id,
 		is_history, is_deleted, edited_at, created_at, order_id, status_digest) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
 		ON CONFLICT DO UPDATE SET is_deleted = max(is_deleted, excluded.is_deleted), edited_at = excluded.edited_at,
 			created_at = iif(part < 0, excluded.created_at, created_at), status_digest = excluded.status_digest`,
@@ -135,25 +135,25 @@ func countAhead(tx store.Reader, pairNo, entryNo int64) (n int, err error) {
 }
 
 func insertEntry(tx *store.Tx, pairNo int64, e entry) error {
-	return exec(tx, `INSERT INTO bridge_outbox (pair_no, key, action, item_no, part, advice, root_id, created_at, first_attempt_at, order_id)
+	return tx.Do(`INSERT INTO bridge_outbox (pair_no, key, action, item_no, part, advice, root_id, created_at, first_attempt_at, order_id)
 		SELECT pair_no, ?2, ?3, ?4, ?5, ?6, ?7, ?8, iif(?9 AND doubt_until > ?8, doubt_since, NULL), ?10 FROM bridge_pairs WHERE pair_no = ?1`,
 		pairNo, e.key, string(e.action), store.OrNull(e.itemNo), e.part, e.advice, e.rootID, tx.Now(), e.repeatable, store.IDOrNull(e.orderID))
 }
 
 func setFirstAttempt(tx *store.Tx, entryNo int64, at time.Time) error {
-	return exec(tx, `UPDATE bridge_outbox SET first_attempt_at = ? WHERE entry_no = ?`, at, entryNo)
+	return tx.Do(`UPDATE bridge_outbox SET first_attempt_at = ? WHERE entry_no = ?`, at, entryNo)
 }
 
 func rejectEntry(tx *store.Tx, entryNo int64, reason string) error {
-	return exec(tx, `UPDATE bridge_outbox SET rejection = ? WHERE entry_no = ?`, reason, entryNo)
+	return tx.Do(`UPDATE bridge_outbox SET rejection = ? WHERE entry_no = ?`, reason, entryNo)
 }
 
 func deleteEntry(tx *store.Tx, entryNo int64) error {
-	return exec(tx, `DELETE FROM bridge_outbox WHERE entry_no = ?`, entryNo)
+	return tx.Do(`DELETE FROM bridge_outbox WHERE entry_no = ?`, entryNo)
 }
 
 // deleteUnsent removes those entries of an item that cannot have arrived. With action "" it removes all kinds.
 func deleteUnsent(tx *store.Tx, itemNo int64, a action) error {
-	return exec(tx, `DELETE FROM bridge_outbox WHERE item_no = ? AND ? IN ('', action) AND (first_attempt_at IS NULL OR rejection <> '')`,
+	return tx.Do(`DELETE FROM bridge_outbox WHERE item_no = ? AND ? IN ('', action) AND (first_attempt_at IS NULL OR rejection <> '')`,
 		itemNo, string(a))
 }

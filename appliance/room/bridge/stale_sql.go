@@ -15,6 +15,6 @@ func isCutOffBy(tx store.Reader, roomNo int64, bridgeID uuid.UUID) (is bool, err
 
 // deleteLoneSend gives up sending an item, even after an attempt, unless replies need it as their root.
 func deleteLoneSend(tx *store.Tx, itemNo int64) error {
-	return exec(tx, `DELETE FROM bridge_outbox WHERE item_no = ?1 AND action = 'send' AND rejection = ''
+	return tx.Do(`DELETE FROM bridge_outbox WHERE item_no = ?1 AND action = 'send' AND rejection = ''
 		AND NOT EXISTS (SELECT 1 FROM room_items WHERE thread_root_no = ?1)`, itemNo)
 }

@@ -32,13 +32,11 @@ func keepConnections(tx *store.Tx, agentNo int64, k Kept) error {
 	if err != nil {
 		return err
 	}
-	_, err = tx.Exec(`INSERT INTO room_connections (room_agent_no, state)
+	return tx.Do(`INSERT INTO room_connections (room_agent_no, state)
 		SELECT room_agent_no, ? FROM room_agents WHERE room_agent_no = ?
 		ON CONFLICT DO UPDATE SET state = excluded.state`, state, agentNo)
-	return err
 }
 
 func forgetConnections(tx *store.Tx, agentNo int64) error {
-	_, err := tx.Exec(`DELETE FROM room_connections WHERE room_agent_no = ?`, agentNo)
-	return err
+	return tx.Do(`DELETE FROM room_connections WHERE room_agent_no = ?`, agentNo)
 }

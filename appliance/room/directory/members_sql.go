@@ -129,7 +129,7 @@ func peopleNamed(tx store.Reader, text string, limit int) ([]room.Person, error)
 // insertMembers stores members that join at the room's present position.
 func insertMembers(tx *store.Tx, roomNo int64, members []room.Member) error {
 	for _, m := range members {
-		_, err := tx.Exec(`INSERT INTO room_members (room_no, room_agent_no, alias, listening, joined_position, joined_at)
+		err := tx.Do(`INSERT INTO room_members (room_no, room_agent_no, alias, listening, joined_position, joined_at)
 			SELECT room_no, ?, ?, ?, last_position, ? FROM rooms WHERE room_no = ?`,
 			m.Agent.No, store.OrNull(m.Alias), m.Listening, tx.Now(), roomNo)
 		if err != nil {
@@ -141,8 +141,7 @@ func insertMembers(tx *store.Tx, roomNo int64, members []room.Member) error {
 
 // deleteMember ends a membership.
 func deleteMember(tx *store.Tx, roomNo, agentNo int64) error {
-	_, err := tx.Exec(`DELETE FROM room_members WHERE room_no = ? AND room_agent_no = ?`, roomNo, agentNo)
-	return err
+	return tx.Do(`DELETE FROM room_members WHERE room_no = ? AND room_agent_no = ?`, roomNo, agentNo)
 }
 
 // deleteMemberships removes an agent from every room and returns the rooms' numbers.
@@ -151,39 +150,34 @@ func deleteMemberships(tx *store.Tx, agentNo int64) ([]int64, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, err = tx.Exec(`DELETE FROM room_members WHERE room_agent_no = ?`, agentNo)
+	err = tx.Do(`DELETE FROM room_members WHERE room_agent_no = ?`, agentNo)
 	return rooms, err
 }
 
 // setAlias stores an alias, "" none.
 func setAlias(tx *store.Tx, roomNo, agentNo int64, alias string) error {
-	_, err := tx.Exec(`UPDATE room_members SET alias = ? WHERE room_no = ? AND room_agent_no = ?`,
+	return tx.Do(`UPDATE room_members SET alias = ? WHERE room_no = ? AND room_agent_no = ?`,
 		store.OrNull(alias), roomNo, agentNo)
-	return err
 }
 
 // setListening stores whether joins of others are notifiable for the agent.
 func setListening(tx *store.Tx, roomNo, agentNo int64, listening bool) error {
-	_, err := tx.Exec(`UPDATE room_members SET listening = ? WHERE room_no = ? AND room_agent_no = ?`,
+	return tx.Do(`UPDATE room_members SET listening = ? WHERE room_no = ? AND room_agent_no = ?`,
 		listening, roomNo, agentNo)
-	return err
 }
 
 // insertPerson stores a person who joins at the room's present position.
 func insertPerson(tx *store.Tx, roomNo, personNo int64, manager bool) error {
-	_, err := tx.Exec(`INSERT INTO room_people (room_no, person_no, manager, joined_position, joined_at)
+	return tx.Do(`INSERT INTO room_people (room_no, person_no, manager, joined_position, joined_at)
 		SELECT room_no, ?, ?, last_position, ? FROM rooms WHERE room_no = ?`, personNo, manager, tx.Now(), roomNo)
-	return err
 }
 
 // setManager stores whether a person in the room is a manager.
 func makeManager(tx *store.Tx, roomNo, personNo int64) error {
-	_, err := tx.Exec(`UPDATE room_people SET manager = 1 WHERE room_no = ? AND person_no = ?`, roomNo, personNo)
-	return err
+	return tx.Do(`UPDATE room_people SET manager = 1 WHERE room_no = ? AND person_no = ?`, roomNo, personNo)
 }
 
 // deletePerson takes a person out of the room.
 func deletePerson(tx *store.Tx, roomNo, personNo int64) error {
-	_, err := tx.Exec(`DELETE FROM room_people WHERE room_no = ? AND person_no = ?`, roomNo, personNo)
-	return err
+	return tx.Do(`DELETE FROM room_people WHERE room_no = ? AND person_no = ?`, roomNo, personNo)
 }

@@ -110,12 +110,11 @@ func insertRoom(tx *store.Tx, r room.Room) (int64, error) {
 
 // updateRoom stores every changeable field of the room.
 func updateRoom(tx *store.Tx, r room.Room) error {
-	_, err := tx.Exec(`UPDATE rooms SET name = ?, description = ?, instructions = ?, channel_type = ?, room_group_no = ?,
+	return tx.Do(`UPDATE rooms SET name = ?, description = ?, instructions = ?, channel_type = ?, room_group_no = ?,
 		read_visibility = ?, write_visibility = ?, internal_only = ?, archived_at = ?, updated_at = ?,
 		turn_limit = ?, turns_paused = turns_paused AND ? BETWEEN 1 AND turns WHERE room_no = ?`,
 		r.Name, r.Description, r.Instructions, string(r.Channel), store.OrNull(r.GroupNo), string(r.ReadVisibility),
 		string(r.WriteVisibility), r.InternalOnly, store.TimeOrNull(r.ArchivedAt), r.UpdatedAt, r.TurnLimit, r.TurnLimit, r.No)
-	return err
 }
 
 // deleteRoom removes the pair, members, people, roles, links and uses of references of the room and marks it deleted.
@@ -131,12 +130,11 @@ func deleteRoom(tx *store.Tx, roomNo int64) error {
 		`DELETE FROM room_links WHERE target_room_no = ?`,
 		`DELETE FROM room_reference_uses WHERE room_no = ?`,
 	} {
-		if _, err := tx.Exec(stmt, roomNo); err != nil {
+		if err := tx.Do(stmt, roomNo); err != nil {
 			return err
 		}
 	}
-	_, err := tx.Exec(`UPDATE rooms SET deleted_at = ?, updated_at = ? WHERE room_no = ?`, tx.Now(), tx.Now(), roomNo)
-	return err
+	return tx.Do(`UPDATE rooms SET deleted_at = ?, updated_at = ? WHERE room_no = ?`, tx.Now(), tx.Now(), roomNo)
 }
 
 // purgeRoom removes at most limit rows of what a deleted room leaves, its log newest first so that threads go before their

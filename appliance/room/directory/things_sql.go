@@ -30,22 +30,19 @@ func selectRoles(tx store.Reader, roomNo int64) ([]room.RoleDef, error) {
 
 // insertRoleRow stores a role.
 func insertRoleRow(tx *store.Tx, r room.RoleDef) error {
-	_, err := tx.Exec(`INSERT INTO room_roles (room_no, name, exclusive, instructions, created_at, updated_at)
+	return tx.Do(`INSERT INTO room_roles (room_no, name, exclusive, instructions, created_at, updated_at)
 		VALUES (?,?,?,?,?,?)`, r.RoomNo, r.Name, r.Exclusive, r.Instructions, r.CreatedAt, r.UpdatedAt)
-	return err
 }
 
 // updateRole stores every changeable field of the role.
 func updateRole(tx *store.Tx, r room.RoleDef) error {
-	_, err := tx.Exec(`UPDATE room_roles SET name = ?, exclusive = ?, instructions = ?, updated_at = ? WHERE room_role_no = ?`,
+	return tx.Do(`UPDATE room_roles SET name = ?, exclusive = ?, instructions = ?, updated_at = ? WHERE room_role_no = ?`,
 		r.Name, r.Exclusive, r.Instructions, r.UpdatedAt, r.No)
-	return err
 }
 
 // deleteRole removes a role.
 func deleteRole(tx *store.Tx, roleNo int64) error {
-	_, err := tx.Exec(`DELETE FROM room_roles WHERE room_role_no = ?`, roleNo)
-	return err
+	return tx.Do(`DELETE FROM room_roles WHERE room_role_no = ?`, roleNo)
 }
 
 // selectLinks returns the links from the room by the target's name, without those to deleted rooms.
@@ -65,9 +62,8 @@ func selectLinks(tx store.Reader, roomNo int64) ([]Link, error) {
 
 // upsertLink stores a link or its new label.
 func upsertLink(tx *store.Tx, roomNo, targetNo int64, label string) error {
-	_, err := tx.Exec(`INSERT INTO room_links (room_no, target_room_no, label, created_at) VALUES (?,?,?,?)
+	return tx.Do(`INSERT INTO room_links (room_no, target_room_no, label, created_at) VALUES (?,?,?,?)
 		ON CONFLICT (room_no, target_room_no) DO UPDATE SET label = excluded.label`, roomNo, targetNo, label, tx.Now())
-	return err
 }
 
 // deleteLink removes a link and reports whether there was one.
@@ -114,9 +110,8 @@ func insertReference(tx *store.Tx, f Reference) (int64, error) {
 
 // attachReference attaches a reference; twice is once.
 func attachReference(tx *store.Tx, roomNo, referenceNo int64) error {
-	_, err := tx.Exec(`INSERT INTO room_reference_uses (room_no, room_reference_no) VALUES (?,?) ON CONFLICT DO NOTHING`,
+	return tx.Do(`INSERT INTO room_reference_uses (room_no, room_reference_no) VALUES (?,?) ON CONFLICT DO NOTHING`,
 		roomNo, referenceNo)
-	return err
 }
 
 // detachReference reports whether the reference was attached.
@@ -158,22 +153,19 @@ func countDocuments(tx store.Reader, roomNo int64) (n int, err error) {
 
 // insertDocument stores a document.
 func insertDocument(tx *store.Tx, d Document) error {
-	_, err := tx.Exec(`INSERT INTO room_documents (id, room_no, name, description, instructions, scope, content, created_by,
+	return tx.Do(`INSERT INTO room_documents (id, room_no, name, description, instructions, scope, content, created_by,
 		created_at, updated_at) VALUES (?,?,?,?,?,?,?,?,?,?)`,
 		d.ID, d.Room.No, d.Name, d.Description, d.Instructions, string(d.Scope), d.Content,
 		store.IDOrNull(d.CreatedBy), d.CreatedAt, d.UpdatedAt)
-	return err
 }
 
 // updateDocument stores the texts of the document.
 func updateDocument(tx *store.Tx, d Document) error {
-	_, err := tx.Exec(`UPDATE room_documents SET name = ?, description = ?, instructions = ?, content = ?, updated_at = ?
+	return tx.Do(`UPDATE room_documents SET name = ?, description = ?, instructions = ?, content = ?, updated_at = ?
 		WHERE room_document_no = ?`, d.Name, d.Description, d.Instructions, d.Content, d.UpdatedAt, d.No)
-	return err
 }
 
 // deleteDocument removes a document.
 func deleteDocument(tx *store.Tx, no int64) error {
-	_, err := tx.Exec(`DELETE FROM room_documents WHERE room_document_no = ?`, no)
-	return err
+	return tx.Do(`DELETE FROM room_documents WHERE room_document_no = ?`, no)
 }

@@ -185,11 +185,10 @@ func markDropped(tx *store.Tx, agentNo, through int64) error {
 	if err := dropMentions(tx, agentNo, through); err != nil {
 		return err
 	}
-	_, err := tx.Exec(`INSERT INTO room_dropped (room_agent_no, room_no, dropped_through)
+	return tx.Do(`INSERT INTO room_dropped (room_agent_no, room_no, dropped_through)
 		SELECT ?1, r.room_no, max(min(`+sqlLast+`, ?2)) FROM room_events r
 		WHERE r.room_agent_no = ?1 AND r.sequence <= ?2 GROUP BY r.room_no
 		ON CONFLICT DO UPDATE SET dropped_through = max(dropped_through, excluded.dropped_through)`, agentNo, through)
-	return err
 }
 
 // deleteEvents removes events up to the number and counts them. A run that reaches beyond loses its beginning.
@@ -199,11 +198,11 @@ func deleteEvents(tx *store.Tx, agentNo, through int64) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	if _, err := tx.Exec(`DELETE FROM room_events AS r
+	if err := tx.Do(`DELETE FROM room_events AS r
 		WHERE r.room_agent_no = ?1 AND r.sequence <= ?2 AND `+sqlLast+` <= ?2`, agentNo, through); err != nil {
 		return 0, err
 	}
-	_, err = tx.Exec(`UPDATE room_events AS r SET sequence = ?2 + 1, (position, item_no, queued_at) =
+	err = tx.Do(`UPDATE room_events AS r SET sequence = ?2 + 1, (position, item_no, queued_at) =
 			(SELECT i.position, i.item_no, i.created_at - i.ahead FROM room_items i
 				WHERE i.room_no = r.room_no AND i.position = r.position + ?2 + 1 - r.sequence)
 		WHERE r.room_agent_no = ?1 AND r.sequence <= ?2`, agentNo, through)
@@ -217,24 +216,22 @@ func deleteRoom(tx *store.Tx, agentNo, roomNo int64) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	if _, err := tx.Exec(`DELETE FROM room_dropped WHERE room_agent_no = ? AND room_no = ?`, agentNo, roomNo); err != nil {
+	if err := tx.Do(`DELETE FROM room_dropped WHERE room_agent_no = ? AND room_no = ?`, agentNo, roomNo); err != nil {
 		return 0, err
 	}
-	_, err = tx.Exec(`DELETE FROM room_events WHERE room_agent_no = ? AND room_no = ?`, agentNo, roomNo)
+	err = tx.Do(`DELETE FROM room_events WHERE room_agent_no = ? AND room_no = ?`, agentNo, roomNo)
 	return n, err
 }
 
 func deleteAgent(tx *store.Tx, agentNo int64) error {
-	if _, err := tx.Exec(`DELETE FROM room_dropped WHERE room_agent_no = ?`, agentNo); err != nil {
+	if err := tx.Do(`DELETE FROM room_dropped WHERE room_agent_no = ?`, agentNo); err != nil {
 		return err
 	}
-	_, err := tx.Exec(`DELETE FROM room_events WHERE room_agent_no = ?`, agentNo)
-	return err
+	return tx.Do(`DELETE FROM room_events WHERE room_agent_no = ?`, agentNo)
 }
 
 func setNumbers(tx *store.Tx, agentNo, head, floor, holes int64) error {
-	_, err := tx.Exec(`UPDATE room_agents SET head = ?, floor = ?, holes = ? WHERE room_agent_no = ?`, head, floor, holes, agentNo)
-	return err
+	return tx.Do(`UPDATE room_agents SET head = ?, floor = ?, holes = ? WHERE room_agent_no = ?`, head, floor, holes, agentNo)
 }
 
 // retireNumbers remembers the agent's last number under its name: the next agent of that name begins above it.
@@ -243,18 +240,16 @@ func retireNumbers(tx *store.Tx, agentNo int64) error {
 	if err != nil || head == 0 {
 		return err
 	}
-	_, err = tx.Exec(`INSERT INTO room_retired_numbers (name, head) SELECT name, ? FROM room_agents WHERE room_agent_no = ?
+	return tx.Do(`INSERT INTO room_retired_numbers (name, head) SELECT name, ? FROM room_agents WHERE room_agent_no = ?
 		ON CONFLICT DO UPDATE SET head = max(head, excluded.head)`, head, agentNo)
-	return err
 }
 
 // raiseRetired raises where agents that are yet to be made begin, whatever their names.
 func raiseRetired(tx *store.Tx, by int64) error {
-	if _, err := tx.Exec(`UPDATE room_retired_numbers SET head = head + ?`, by); err != nil {
+	if err := tx.Do(`UPDATE room_retired_numbers SET head = head + ?`, by); err != nil {
 		return err
 	}
-	_, err := tx.Exec(`INSERT INTO room_retired_numbers (name, head) VALUES ('', ?) ON CONFLICT DO NOTHING`, by)
-	return err
+	return tx.Do(`INSERT INTO room_retired_numbers (name, head) VALUES ('', ?) ON CONFLICT DO NOTHING`, by)
 }
 
 // BeginNumbers numbers a new agent above all that its name was ever issued. One number is left out, so that even the cursor

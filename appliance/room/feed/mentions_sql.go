@@ -28,22 +28,20 @@ func MarkHandled(tx *store.Tx, agentNo int64, sequences []int64) error {
 	if err != nil {
 		return err
 	}
-	if _, err := tx.Exec(`INSERT OR IGNORE INTO room_handled (room_agent_no, sequence) SELECT ?1, value FROM json_each(?2)
+	if err := tx.Do(`INSERT OR IGNORE INTO room_handled (room_agent_no, sequence) SELECT ?1, value FROM json_each(?2)
 		WHERE value >= (SELECT min(sequence) FROM room_events WHERE room_agent_no = ?1)`, agentNo, list); err != nil {
 		return err
 	}
-	_, err = tx.Exec(`UPDATE room_dropped SET unhandled = 0
+	return tx.Do(`UPDATE room_dropped SET unhandled = 0
 		WHERE room_agent_no = ? AND unhandled IN (SELECT value FROM json_each(?))`, agentNo, list)
-	return err
 }
 
 // dropMentions notes in the rooms' marks which of the mentions up to the number are about to be dropped unhandled.
 func dropMentions(tx *store.Tx, agentNo, through int64) error {
-	if _, err := tx.Exec(`INSERT INTO room_dropped (room_agent_no, room_no, dropped_through, unhandled)
+	if err := tx.Do(`INSERT INTO room_dropped (room_agent_no, room_no, dropped_through, unhandled)
 		SELECT ?1, room_no, max(sequence), max(sequence) FROM (`+sqlUnhandled+`) GROUP BY room_no
 		ON CONFLICT DO UPDATE SET unhandled = excluded.unhandled`, agentNo, through); err != nil {
 		return err
 	}
-	_, err := tx.Exec(`DELETE FROM room_handled WHERE room_agent_no = ? AND sequence <= ?`, agentNo, through)
-	return err
+	return tx.Do(`DELETE FROM room_handled WHERE room_agent_no = ? AND sequence <= ?`, agentNo, through)
 }

@@ -37,9 +37,8 @@ func setOpen(tx *store.Tx, agentNo int64, r *run, open bool) error {
 	if r.open = open; !open {
 		last = r.last
 	}
-	_, err := tx.Exec(`UPDATE OR FAIL room_events SET last_sequence = ? WHERE room_agent_no = ? AND sequence = ?`,
+	return tx.Do(`UPDATE OR FAIL room_events SET last_sequence = ? WHERE room_agent_no = ? AND sequence = ?`,
 		last, agentNo, r.first)
-	return err
 }
 
 // sqlInsertRuns inserts runs of one item: after what they have in common come agent, number and flag of each.

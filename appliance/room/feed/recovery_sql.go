@@ -18,6 +18,5 @@ func SetRecovery(tx *store.Tx, throughAgent int64) error {
 }
 
 func endRecovery(tx *store.Tx) error {
-	_, err := tx.Exec(`DELETE FROM meta WHERE key = ?`, metaRecovering)
-	return err
+	return tx.Do(`DELETE FROM meta WHERE key = ?`, metaRecovering)
 }

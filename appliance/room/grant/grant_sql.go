@@ -40,12 +40,10 @@ func isMember(tx store.Reader, roomNo, agentNo int64) (in bool, err error) {
 }
 
 func insertGrant(tx *store.Tx, agentNo int64, g Grant) error {
-	_, err := tx.Exec(`INSERT INTO room_grants (id, room_agent_no, room_no, project_no, created_by, created_at) VALUES (?, ?, ?, ?, ?, ?)`,
+	return tx.Do(`INSERT INTO room_grants (id, room_agent_no, room_no, project_no, created_by, created_at) VALUES (?, ?, ?, ?, ?, ?)`,
 		g.ID, agentNo, g.Room.No, g.projectNo, g.CreatedBy, g.CreatedAt)
-	return err
 }
 
 func deleteGrant(tx *store.Tx, id uuid.UUID) error {
-	_, err := tx.Exec(`DELETE FROM room_grants WHERE id = ?`, id)
-	return err
+	return tx.Do(`DELETE FROM room_grants WHERE id = ?`, id)
 }

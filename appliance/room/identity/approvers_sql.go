@@ -26,6 +26,5 @@ func updateApprovers(tx *store.Tx, agentNo int64, users []uuid.UUID) error {
 	if err != nil {
 		return err
 	}
-	_, err = tx.Exec(`UPDATE room_agents SET approvers = iif(?1, ?2, NULL) WHERE room_agent_no = ?3`, len(users) > 0, list, agentNo)
-	return err
+	return tx.Do(`UPDATE room_agents SET approvers = iif(?1, ?2, NULL) WHERE room_agent_no = ?3`, len(users) > 0, list, agentNo)
 }

@@ -135,10 +135,9 @@ func insertPerson(tx *store.Tx, p room.Person, s Secrets) (int64, error) {
 // updatePerson stores name, role and whether the person is disabled.
 func updatePerson(tx *store.Tx, p room.Person) error {
 	role, guest := storedRole(p.Role)
-	_, err := tx.Exec(`UPDATE people SET name = ?1, role = ?2, guest = ?3, disabled_at = ?4, updated_at = ?5, suspension = ?6,
+	return tx.Do(`UPDATE people SET name = ?1, role = ?2, guest = ?3, disabled_at = ?4, updated_at = ?5, suspension = ?6,
 		enabled_at = iif(disabled_at IS NOT NULL AND ?4 IS NULL, ?5, enabled_at) WHERE person_no = ?7`,
 		p.Name, role, guest, store.TimeOrNull(p.DisabledAt), p.UpdatedAt, string(p.Suspension), p.No)
-	return err
 }
 
 // SuspendedPeople lists the users whom single sign-on has disabled.
@@ -147,13 +146,11 @@ func SuspendedPeople(tx store.Reader) ([]room.Person, error) {
 }
 
 func setUnverifiedEmail(tx *store.Tx, personNo int64, email string) error {
-	_, err := tx.Exec(`UPDATE people SET unverified_email = ? WHERE person_no = ?`, email, personNo)
-	return err
+	return tx.Do(`UPDATE people SET unverified_email = ? WHERE person_no = ?`, email, personNo)
 }
 
 func setVerifiedEmail(tx *store.Tx, personNo int64, email string) error {
-	_, err := tx.Exec(`UPDATE people SET email = ?, unverified_email = NULL WHERE person_no = ?`, email, personNo)
-	return err
+	return tx.Do(`UPDATE people SET email = ?, unverified_email = NULL WHERE person_no = ?`, email, personNo)
 }
 
 // suspendAgents sets whether the keys of a person's agents are refused, and reports whether that is a change.
@@ -170,14 +167,12 @@ func handOverKeys(tx *store.Tx, fromNo, toNo int64) ([]uuid.UUID, error) {
 
 // setPersonPassword stores a password hash.
 func setPersonPassword(tx *store.Tx, personNo int64, hash string) error {
-	_, err := tx.Exec(`UPDATE people SET password_hash = ?, updated_at = ? WHERE person_no = ?`, hash, tx.Now(), personNo)
-	return err
+	return tx.Do(`UPDATE people SET password_hash = ?, updated_at = ? WHERE person_no = ?`, hash, tx.Now(), personNo)
 }
 
 // setPersonSessions voids the cookies that were issued before the time.
 func setPersonSessions(tx *store.Tx, personNo int64, after time.Time) error {
-	_, err := tx.Exec(`UPDATE people SET sessions_after = ? WHERE person_no = ?`, after, personNo)
-	return err
+	return tx.Do(`UPDATE people SET sessions_after = ? WHERE person_no = ?`, after, personNo)
 }
 
 const keyColumns = `k.id, k.kind, k.label, k.person_no, p.id, p.name, k.created_at, k.revoked_at`
@@ -216,9 +211,8 @@ func listKeys(tx store.Reader, personNo int64, includeRevoked bool) ([]Key, erro
 
 // insertKey stores a key, which is revoked with its maker when that is an API key.
 func insertKey(tx *store.Tx, k Key, hash, maker string) error {
-	_, err := tx.Exec(`INSERT INTO registration_keys (id, kind, label, key_hash, person_no, created_at, created_by)
+	return tx.Do(`INSERT INTO registration_keys (id, kind, label, key_hash, person_no, created_at, created_by)
 		VALUES (?,?,?,?,?,?,?)`, k.ID, string(k.Kind), k.Label, hash, k.PersonNo, k.CreatedAt, maker)
-	return err
 }
 
 // revokeKey revokes a live key and reports whether it was live.
@@ -373,33 +367,29 @@ func updateAgent(tx *store.Tx, a room.Agent) error {
 	if err != nil {
 		return err
 	}
-	_, err = tx.Exec(`UPDATE room_agents SET owner_no = ?, parent_no = ?, agent_type = ?, description = ?, display_name = ?,
+	return tx.Do(`UPDATE room_agents SET owner_no = ?, parent_no = ?, agent_type = ?, description = ?, display_name = ?,
 		icon_url = ?, connector_type = ?, connection_model = ?, profile = ?, tools = ?, models = ?, metadata = ?, policy = ?,
 		updated_at = ? WHERE room_agent_no = ?`,
 		store.OrNull(a.OwnerNo), store.OrNull(a.ParentNo), store.OrNull(a.Type), a.Description, store.OrNull(a.DisplayName),
 		store.OrNull(a.IconURL), a.ConnectorType, string(a.Profile.ConnectionModel), string(a.RawProfile), string(a.Tools),
 		string(a.Models), string(a.Metadata), policy, a.UpdatedAt, a.No)
-	return err
 }
 
 func updateWatched(tx *store.Tx, agentNo int64, watched bool) error {
-	_, err := tx.Exec(`UPDATE room_agents SET watched = ?, updated_at = ? WHERE room_agent_no = ?`, watched, tx.Now(), agentNo)
-	return err
+	return tx.Do(`UPDATE room_agents SET watched = ?, updated_at = ? WHERE room_agent_no = ?`, watched, tx.Now(), agentNo)
 }
 
 // setAgentKey replaces the key of an agent.
 func setAgentKey(tx *store.Tx, agentNo int64, keyHash string) error {
-	_, err := tx.Exec(`UPDATE room_agents SET key_hash = ?, key_set_at = ?, has_new_key = 1 WHERE room_agent_no = ?`, keyHash, tx.Now(), agentNo)
-	return err
+	return tx.Do(`UPDATE room_agents SET key_hash = ?, key_set_at = ?, has_new_key = 1 WHERE room_agent_no = ?`, keyHash, tx.Now(), agentNo)
 }
 
 // deleteAgent removes the agent and its memberships.
 func deleteAgent(tx *store.Tx, agentNo int64) error {
-	if _, err := tx.Exec(`DELETE FROM room_members WHERE room_agent_no = ?`, agentNo); err != nil {
+	if err := tx.Do(`DELETE FROM room_members WHERE room_agent_no = ?`, agentNo); err != nil {
 		return err
 	}
-	_, err := tx.Exec(`DELETE FROM room_agents WHERE room_agent_no = ?`, agentNo)
-	return err
+	return tx.Do(`DELETE FROM room_agents WHERE room_agent_no = ?`, agentNo)
 }
 
 // hasKeyLike reports whether a key that is not revoked has the same kind, label and owner.

@@ -24,6 +24,5 @@ func agentByRunToken(tx store.Reader, hash string) (room.Agent, error) {
 }
 
 func revokeRunTokens(tx *store.Tx, agentNo int64) error {
-	_, err := tx.Exec(`UPDATE room_orders SET token_hash = NULL WHERE room_agent_no = ? AND state = 'running' AND run_no IS NULL`, agentNo)
-	return err
+	return tx.Do(`UPDATE room_orders SET token_hash = NULL WHERE room_agent_no = ? AND state = 'running' AND run_no IS NULL`, agentNo)
 }

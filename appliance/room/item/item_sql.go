@@ -121,7 +121,7 @@ func TimeAt(tx store.Reader, roomNo, position int64) (time.Time, error) {
 
 // Insert stores an item at its position, moves the end of the room's log there, and returns its number.
 func Insert(tx *store.Tx, i room.Item, digest []byte) (int64, error) {
-	if _, err := tx.Exec(`UPDATE rooms SET last_position = ? WHERE room_no = ?`, i.Position, i.RoomNo); err != nil {
+	if err := tx.Do(`UPDATE rooms SET last_position = ? WHERE room_no = ?`, i.Position, i.RoomNo); err != nil {
 		return 0, err
 	}
 	var sum any
@@ -141,7 +141,7 @@ func Insert(tx *store.Tx, i room.Item, digest []byte) (int64, error) {
 // InsertAttachments records which files an item keeps in use.
 func InsertAttachments(tx *store.Tx, itemNo int64, files []room.Attachment) error {
 	for _, f := range files {
-		if _, err := tx.Exec(`INSERT OR IGNORE INTO room_attachments (item_no, media) VALUES (?, ?)`, itemNo, f.Media); err != nil {
+		if err := tx.Do(`INSERT OR IGNORE INTO room_attachments (item_no, media) VALUES (?, ?)`, itemNo, f.Media); err != nil {
 			return err
 		}
 	}

@@ -11,16 +11,14 @@ const sqlRevision = `SELECT coalesce(max(revision), 0) FROM room_items WHERE roo
 
 // Update stores a new version. It also clears the request's digest, against which a short secret could be guessed.
 func Update(tx *store.Tx, it room.Item) error {
-	_, err := tx.Exec(`UPDATE room_items SET revision = (`+sqlRevision+`) + 1, body = ?3, attachments = nullif(?4, ''), edited_at = ?5,
+	return tx.Do(`UPDATE room_items SET revision = (`+sqlRevision+`) + 1, body = ?3, attachments = nullif(?4, ''), edited_at = ?5,
 		deleted_at = ?6, request_digest = iif(request_id IS NULL, NULL, zeroblob(32)) WHERE item_no = ?2`,
 		it.RoomNo, it.No, it.Body, string(it.Attachments), it.EditedAt, it.DeletedAt)
-	return err
 }
 
 // QueueErasure records that an item's old content is to be erased from the disk.
 func QueueErasure(tx *store.Tx, itemNo int64) error {
-	_, err := tx.Exec(`INSERT INTO room_erasures (item_no) VALUES (?)`, itemNo)
-	return err
+	return tx.Do(`INSERT INTO room_erasures (item_no) VALUES (?)`, itemNo)
 }
 
 // RaiseRevision has Revised list an item again.
@@ -28,7 +26,7 @@ func RaiseRevision(tx *store.Tx, itemNo int64) (roomNo int64, err error) {
 	if err := tx.QueryRow(`SELECT room_no FROM room_items WHERE item_no = ?`, itemNo).Scan(&roomNo); err != nil {
 		return 0, err
 	}
-	_, err = tx.Exec(`UPDATE room_items SET revision = (`+sqlRevision+`) + 1 WHERE item_no = ?2`, roomNo, itemNo)
+	err = tx.Do(`UPDATE room_items SET revision = (`+sqlRevision+`) + 1 WHERE item_no = ?2`, roomNo, itemNo)
 	return roomNo, err
 }
 

@@ -102,10 +102,9 @@ func selectBytes(tx store.Reader) (n int64, err error) {
 
 // insertRecord stores a file.
 func insertRecord(tx *store.Tx, m Record) error {
-	_, err := tx.Exec(`INSERT INTO room_media (id, room_no, sha256, size, mimetype, filename, sender_kind, sender_no, created_at)
+	return tx.Do(`INSERT INTO room_media (id, room_no, sha256, size, mimetype, filename, sender_kind, sender_no, created_at)
 		VALUES (?,?,?,?,?,?,?,?,?)`,
 		m.ID, m.RoomNo, m.Digest[:], m.Size, m.Mimetype, m.Filename, string(m.SenderKind), m.SenderNo, m.CreatedAt)
-	return err
 }
 
 // deleteRecord removes the row of a file; its bytes are swept later.
@@ -118,20 +117,17 @@ func deleteRecord(tx *store.Tx, no int64) error {
 }
 
 func deleteAttachments(tx *store.Tx, itemNo int64) error {
-	_, err := tx.Exec(`DELETE FROM room_attachments WHERE item_no = ?`, itemNo)
-	return err
+	return tx.Do(`DELETE FROM room_attachments WHERE item_no = ?`, itemNo)
 }
 
 func deleteAttachment(tx *store.Tx, itemNo int64, key string) error {
-	_, err := tx.Exec(`DELETE FROM room_attachments WHERE item_no = ? AND media = ?`, itemNo, key)
-	return err
+	return tx.Do(`DELETE FROM room_attachments WHERE item_no = ? AND media = ?`, itemNo, key)
 }
 
 // deleteUnlessNamed removes the row of a file that no item names.
 func deleteUnlessNamed(tx *store.Tx, m Record) error {
-	_, err := tx.Exec(`DELETE FROM room_media WHERE room_media_no = ? AND NOT EXISTS (SELECT 1 FROM room_attachments WHERE media = ?)`,
+	return tx.Do(`DELETE FROM room_media WHERE room_media_no = ? AND NOT EXISTS (SELECT 1 FROM room_attachments WHERE media = ?)`,
 		m.No, m.ID.String())
-	return err
 }
 
 func selectClosed(tx store.Reader, roomNo int64, by room.Actor) (closed bool, err error) {

@@ -12,11 +12,9 @@ func selectOrphan(tx store.Reader, digest [32]byte) (found, due bool, err error)
 }
 
 func insertOrphan(tx *store.Tx, digest [32]byte, keepUntil time.Time) error {
-	_, err := tx.Exec(`INSERT OR IGNORE INTO room_media_orphans VALUES (?, ?)`, digest[:], keepUntil)
-	return err
+	return tx.Do(`INSERT OR IGNORE INTO room_media_orphans VALUES (?, ?)`, digest[:], keepUntil)
 }
 
 func deleteOrphan(tx *store.Tx, digest [32]byte) error {
-	_, err := tx.Exec(`DELETE FROM room_media_orphans WHERE sha256 = ?`, digest[:])
-	return err
+	return tx.Do(`DELETE FROM room_media_orphans WHERE sha256 = ?`, digest[:])
 }

@@ -45,14 +45,12 @@ func selectOpenOf(tx store.Reader, agentNo, roomNo int64) ([]Question, error) {
 }
 
 func insertQuestion(tx *store.Tx, q *Question) error {
-	_, err := tx.Exec(`INSERT INTO room_questions (item_no, room_no, code, room_agent_no, agent_name, order_id, in_run, digest, epoch,
+	return tx.Do(`INSERT INTO room_questions (item_no, room_no, code, room_agent_no, agent_name, order_id, in_run, digest, epoch,
 		expires_at, state) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 'pending')`, q.itemNo, q.Room.No, q.Code, q.agentNo, q.AgentName,
 		store.IDOrNull(q.orderID), q.inRun, q.digest, q.epoch, q.ExpiresAt)
-	return err
 }
 
 func updateQuestion(tx *store.Tx, q *Question) error {
-	_, err := tx.Exec(`UPDATE room_questions SET state = ?, decider_no = ?, decider_name = ?, outcome = ?, used_by = ? WHERE item_no = ?`,
+	return tx.Do(`UPDATE room_questions SET state = ?, decider_no = ?, decider_name = ?, outcome = ?, used_by = ? WHERE item_no = ?`,
 		string(q.State), q.deciderNo, q.Decider, q.Outcome, q.usedBy, q.itemNo)
-	return err
 }

@@ -37,12 +37,11 @@ var sqlUnreadItems = sqlWalkBack + ` SELECT item_no FROM walk WHERE is_unread
 
 // skipReplies keeps the replies unread that the room's mark is about to pass.
 func skipReplies(tx *store.Tx, roomNo, personNo, position int64) error {
-	_, err := tx.Exec(`INSERT INTO room_thread_marks (room_no, person_no, thread_no, read_position, skipped_position)
+	return tx.Do(`INSERT INTO room_thread_marks (room_no, person_no, thread_no, read_position, skipped_position)
 		SELECT ?1, ?2, i.thread_root_no, min(i.position) - 1, max(i.position) FROM room_items i
 		WHERE i.room_no = ?1 AND i.position > `+sqlRoomMark+` AND i.position <= ?3 AND +i.thread_root_no IS NOT NULL AND `+sqlCountsAsUnread+`
 		GROUP BY +i.thread_root_no
 		ON CONFLICT DO UPDATE SET skipped_position = excluded.skipped_position`, roomNo, personNo, position)
-	return err
 }
 
 // raiseThreadMark is NotFound when the user is not in the room.
@@ -54,12 +53,11 @@ func raiseThreadMark(tx *store.Tx, roomNo, personNo, root, position int64) error
 
 // raiseThreadMarks raises those of all threads, and drops the ones that the room's mark then covers.
 func raiseThreadMarks(tx *store.Tx, roomNo, personNo, position int64) error {
-	_, err := tx.Exec(`DELETE FROM room_thread_marks WHERE room_no = ?1 AND person_no = ?2 AND max(read_position, skipped_position) <= ?3`,
+	err := tx.Do(`DELETE FROM room_thread_marks WHERE room_no = ?1 AND person_no = ?2 AND max(read_position, skipped_position) <= ?3`,
 		roomNo, personNo, position)
 	if err != nil {
 		return err
 	}
-	_, err = tx.Exec(`UPDATE room_thread_marks SET read_position = ?3 WHERE room_no = ?1 AND person_no = ?2 AND read_position < ?3`,
+	return tx.Do(`UPDATE room_thread_marks SET read_position = ?3 WHERE room_no = ?1 AND person_no = ?2 AND read_position < ?3`,
 		roomNo, personNo, position)
-	return err
 }

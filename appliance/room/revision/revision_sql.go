@@ -8,8 +8,7 @@ type erasure struct {
 }
 
 func insertFileErasure(tx *store.Tx, itemNo int64, digest []byte) error {
-	_, err := tx.Exec(`INSERT INTO room_erasures (item_no, sha256) VALUES (?, ?)`, itemNo, digest)
-	return err
+	return tx.Do(`INSERT INTO room_erasures (item_no, sha256) VALUES (?, ?)`, itemNo, digest)
 }
 
 // selectLastErasure is 0 if none is due.
@@ -26,11 +25,9 @@ func selectErasures(tx store.Reader, through int64) ([]erasure, error) {
 }
 
 func countWait(tx *store.Tx) error {
-	_, err := tx.Exec(`UPDATE room_erasures SET waits = waits + 1 WHERE erasure_no = (SELECT min(erasure_no) FROM room_erasures)`)
-	return err
+	return tx.Do(`UPDATE room_erasures SET waits = waits + 1 WHERE erasure_no = (SELECT min(erasure_no) FROM room_erasures)`)
 }
 
 func deleteErasure(tx *store.Tx, no int64) error {
-	_, err := tx.Exec(`DELETE FROM room_erasures WHERE erasure_no = ?`, no)
-	return err
+	return tx.Do(`DELETE FROM room_erasures WHERE erasure_no = ?`, no)
 }

@@ -12,11 +12,10 @@ func insertPastRecipients(tx *store.Tx, it room.Item, agents []int64) error {
 			return err
 		}
 	}
-	_, err := tx.Exec(`INSERT OR IGNORE INTO room_edit_recipients (item_no, room_agent_no)
+	return tx.Do(`INSERT OR IGNORE INTO room_edit_recipients (item_no, room_agent_no)
 		SELECT ?1, m.room_agent_no FROM room_members m WHERE m.room_no = ?2 AND EXISTS
 			(SELECT 1 FROM room_events_unrolled e WHERE e.room_agent_no = m.room_agent_no AND e.flag = 1 AND e.item_no = ?1)`,
 		it.No, it.RoomNo)
-	return err
 }
 
 func insertRecipient(tx *store.Tx, itemNo, agentNo int64) (added bool, err error) {
@@ -25,6 +24,5 @@ func insertRecipient(tx *store.Tx, itemNo, agentNo int64) (added bool, err error
 }
 
 func deleteRecipient(tx *store.Tx, itemNo, agentNo int64) error {
-	_, err := tx.Exec(`DELETE FROM room_edit_recipients WHERE item_no = ? AND room_agent_no = ?`, itemNo, agentNo)
-	return err
+	return tx.Do(`DELETE FROM room_edit_recipients WHERE item_no = ? AND room_agent_no = ?`, itemNo, agentNo)
 }

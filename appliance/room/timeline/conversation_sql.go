@@ -16,9 +16,8 @@ func selectReset(tx store.Reader, o *order) (last reset, err error) {
 }
 
 func storeReset(tx *store.Tx, at Spot, agentNo, threadNo int64) error {
-	_, err := tx.Exec(`INSERT OR REPLACE INTO room_resets (room_no, room_agent_no, thread_no, position, id) VALUES (?, ?, ?, ?, ?)`,
+	return tx.Do(`INSERT OR REPLACE INTO room_resets (room_no, room_agent_no, thread_no, position, id) VALUES (?, ?, ?, ?, ?)`,
 		at.RoomNo, agentNo, threadNo, at.Position, uuid.New())
-	return err
 }
 
 // selectQueuedBehind lists the next orders of o's conversation.
@@ -28,13 +27,11 @@ func selectQueuedBehind(tx store.Reader, o *order, limit int) ([]order, error) {
 }
 
 func storeMerged(tx *store.Tx, o *order, runNo int64) error {
-	_, err := tx.Exec(`UPDATE room_orders SET run_no = ? WHERE order_no = ?`, runNo, o.No)
-	return err
+	return tx.Do(`UPDATE room_orders SET run_no = ? WHERE order_no = ?`, runNo, o.No)
 }
 
 func storeContextRange(tx *store.Tx, o *order, from, to int64) error {
-	_, err := tx.Exec(`UPDATE room_orders SET context_from = ?, context_to = ? WHERE order_no = ?`, from, to, o.No)
-	return err
+	return tx.Do(`UPDATE room_orders SET context_from = ?, context_to = ? WHERE order_no = ?`, from, to, o.No)
 }
 
 // These take the number of a run as ?1, its agent as ?2 and its item as ?3.

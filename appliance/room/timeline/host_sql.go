@@ -53,18 +53,15 @@ func selectHostedAgents(tx store.Reader) ([]int64, error) {
 }
 
 func storeHost(tx *store.Tx, id uuid.UUID, connectionID string, sequence int64) error {
-	_, err := tx.Exec(`UPDATE room_orders SET host = ?, sequence = ? WHERE id = ?`, connectionID, sequence, id)
-	return err
+	return tx.Do(`UPDATE room_orders SET host = ?, sequence = ? WHERE id = ?`, connectionID, sequence, id)
 }
 
 func storeReturned(tx *store.Tx, id uuid.UUID) error {
-	_, err := tx.Exec(`UPDATE room_orders SET is_returned = 1 WHERE id = ?`, id)
-	return err
+	return tx.Do(`UPDATE room_orders SET is_returned = 1 WHERE id = ?`, id)
 }
 
 // releaseEnded lets go of the ended orders of a host, and of its predecessors.
 func releaseEnded(tx *store.Tx, h Host) error {
-	_, err := tx.Exec(`UPDATE room_orders INDEXED BY room_orders_held SET host = ''
+	return tx.Do(`UPDATE room_orders INDEXED BY room_orders_held SET host = ''
 		WHERE host <> '' AND room_agent_no = ? AND host IN (?, ?) AND ended_at IS NOT NULL`, h.AgentNo, h.ConnectionID, formerHost)
-	return err
 }

@@ -29,8 +29,7 @@ func selectTopic(tx store.Reader, roomNo int64, topic string) (room.Item, error)
 }
 
 func insertTopic(tx *store.Tx, first room.Item, topic string) error {
-	_, err := tx.Exec(`INSERT INTO room_topics (item_no, room_no, topic) VALUES (?, ?, ?)`, first.No, first.RoomNo, topic)
-	return err
+	return tx.Do(`INSERT INTO room_topics (item_no, room_no, topic) VALUES (?, ?, ?)`, first.No, first.RoomNo, topic)
 }
 
 func beginsTopic(tx store.Reader, itemNo int64) (begins bool, err error) {
@@ -104,14 +103,12 @@ func RepeatsRequest(tx store.Reader, it room.Item) (bool, error) {
 
 // deleteTopic makes the next notification about the topic start a new thread.
 func deleteTopic(tx *store.Tx, itemNo int64) error {
-	_, err := tx.Exec(`DELETE FROM room_topics WHERE item_no = ?`, itemNo)
-	return err
+	return tx.Do(`DELETE FROM room_topics WHERE item_no = ?`, itemNo)
 }
 
 // clearCard removes a proposal's copy of what its card quotes. Its ids and state stay, since it may be running.
 func clearCard(tx *store.Tx, itemNo int64) error {
-	_, err := tx.Exec(`UPDATE room_proposals SET plan = json_set(plan, '$.subject', '') WHERE item_no = ?`, itemNo)
-	return err
+	return tx.Do(`UPDATE room_proposals SET plan = json_set(plan, '$.subject', '') WHERE item_no = ?`, itemNo)
 }
 
 func selectOutcomeID(tx store.Reader, card room.Item) (id uuid.UUID, err error) {

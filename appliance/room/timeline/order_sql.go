@@ -63,11 +63,10 @@ func insertOrder(tx *store.Tx, o *order) (int64, error) {
 
 // updateOrder also changes the orders that share the run.
 func updateOrder(tx *store.Tx, o *order) error {
-	_, err := tx.Exec(`UPDATE room_orders SET state = ?2, hold = ?3, reason = ?4, stopped_by = ?5, exit_status = ?6, progress = ?7,
+	return tx.Do(`UPDATE room_orders SET state = ?2, hold = ?3, reason = ?4, stopped_by = ?5, exit_status = ?6, progress = ?7,
 		is_edited = ?8, is_unreachable = ?9, may_continue = ?10, started_at = ?11, ended_at = ?12, written_at = ?13, stopped_at = ?14,
 		has_reply = ?15, paused_by_no = ?16 WHERE order_no = ?1 OR run_no = ?1`, o.No, o.State, o.Hold, o.Reason, o.StoppedBy, o.ExitStatus, o.Progress,
 		o.Edited, o.Unreachable, o.MayContinue, o.StartedAt, o.EndedAt, o.writtenAt, o.stoppedAt, o.Replied, o.PausedByNo)
-	return err
 }
 
 func selectOrder(tx store.Reader, id uuid.UUID) (order, error) {

@@ -20,8 +20,7 @@ func selectApproval(tx store.Reader, orderID uuid.UUID) (string, error) {
 }
 
 func moveQuestions(tx *store.Tx, from, to uuid.UUID) error {
-	_, err := tx.Exec(`UPDATE room_questions SET order_id = ? WHERE order_id = ? AND state IN ('pending', 'approved')`, to, from)
-	return err
+	return tx.Do(`UPDATE room_questions SET order_id = ? WHERE order_id = ? AND state IN ('pending', 'approved')`, to, from)
 }
 
 // selectHostsOrderID finds the last order that an MCP host is working on in a thread, or for 0 in the room; uuid.Nil for none.

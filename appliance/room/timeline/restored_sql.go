@@ -13,9 +13,8 @@ func selectAllMentions(tx store.Reader) ([]queuedMention, error) {
 }
 
 func insertRestoredMention(tx *store.Tx, m queuedMention) error {
-	_, err := tx.Exec(`INSERT OR IGNORE INTO meta (key, value)
+	return tx.Do(`INSERT OR IGNORE INTO meta (key, value)
 		VALUES (`+restoredPrefix+` || json_array(?1, ?2), CAST(json_array(?1, ?2) AS BLOB))`, m.agentNo, m.thread.no)
-	return err
 }
 
 // selectRestoredMentions fills in only what a notice needs.
@@ -31,6 +30,5 @@ func selectRestoredMentions(tx store.Reader) ([]queuedMention, error) {
 }
 
 func deleteRestoredMentions(tx *store.Tx) error {
-	_, err := tx.Exec(`DELETE FROM meta WHERE ` + isRestoredKey)
-	return err
+	return tx.Do(`DELETE FROM meta WHERE ` + isRestoredKey)
 }

@@ -101,9 +101,8 @@ func selectSetup(tx store.Reader, agentNo int64) (s setup, err error) {
 }
 
 func storeSetup(tx *store.Tx, agentNo int64, s setup) error {
-	_, err := tx.Exec(`UPDATE room_agents SET order_mode = ?, verbs = ?, has_new_key = 0 WHERE room_agent_no = ?`,
+	return tx.Do(`UPDATE room_agents SET order_mode = ?, verbs = ?, has_new_key = 0 WHERE room_agent_no = ?`,
 		s.mode, strings.Join(s.verbs, "\n"), agentNo)
-	return err
 }
 
 func selectRoomsWithGaps(tx store.Reader, agentNo int64) ([]int64, error) {
@@ -112,22 +111,19 @@ func selectRoomsWithGaps(tx store.Reader, agentNo int64) ([]int64, error) {
 }
 
 func storeToken(tx *store.Tx, o *order, tokenHash string) error {
-	_, err := tx.Exec(`UPDATE room_orders SET token_hash = ? WHERE order_no = ?`, tokenHash, o.No)
-	return err
+	return tx.Do(`UPDATE room_orders SET token_hash = ? WHERE order_no = ?`, tokenHash, o.No)
 }
 
 func markFailing(tx *store.Tx, o *order) error {
-	_, err := tx.Exec(`UPDATE room_orders SET is_failing = 1 WHERE order_no = ?`, o.No)
-	return err
+	return tx.Do(`UPDATE room_orders SET is_failing = 1 WHERE order_no = ?`, o.No)
 }
 
 // clearFailing follows a successful run. That says something about another room only if the agent has been failing as much in this one.
 func clearFailing(tx *store.Tx, o *order) error {
-	_, err := tx.Exec(`WITH failing AS MATERIALIZED (SELECT room_no, min(count(*), ?3) AS runs FROM room_orders INDEXED BY room_orders_failing
+	return tx.Do(`WITH failing AS MATERIALIZED (SELECT room_no, min(count(*), ?3) AS runs FROM room_orders INDEXED BY room_orders_failing
 			WHERE room_agent_no = ?1 AND is_failing = 1 GROUP BY room_no)
 		UPDATE room_orders INDEXED BY room_orders_failing SET is_failing = 0 WHERE room_agent_no = ?1 AND is_failing = 1
 		AND room_no IN (SELECT room_no FROM failing WHERE runs <= (SELECT runs FROM failing WHERE room_no = ?2))`, o.AgentNo, o.RoomNo, room.FailingAfter)
-	return err
 }
 
 func selectRunnersGiven(tx store.Reader, it room.Item) ([]int64, error) {

@@ -10,9 +10,8 @@ import (
 )
 
 func setRepeats(tx *store.Tx, taskNo int64, r Repeats) error {
-	_, err := tx.Exec(`UPDATE tasks SET repeated_at = ?2, repeated_starts = ?3, repeated_successes = ?4
+	return tx.Do(`UPDATE tasks SET repeated_at = ?2, repeated_starts = ?3, repeated_successes = ?4
 WHERE task_no = ?1 AND coalesce(repeated_at, ?2) IS NOT NULL`, taskNo, r.LastAt, r.Starts, r.Successes)
-	return err
 }
 
 // selectResendings reports whether the task's parent is no older than itself and has started since the time, and counts how often a

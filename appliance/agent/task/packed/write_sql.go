@@ -22,8 +22,7 @@ func EventsPrunedKey(projectNo int64) string {
 
 // RaisePruned raises the low watermark of the project's log to a position that was removed.
 func RaisePruned(tx *store.Tx, projectNo, position int64) error {
-	_, err := tx.Exec(SQLRaiseMeta, EventsPrunedKey(projectNo), strconv.FormatInt(position, 10))
-	return err
+	return tx.Do(SQLRaiseMeta, EventsPrunedKey(projectNo), strconv.FormatInt(position, 10))
 }
 
 // blockKey is something by which blocks are found.
@@ -88,10 +87,10 @@ func Edit(tx *store.Tx, no int64, keep func(*eventblock.Event) bool) (removed in
 		}
 	}
 	if len(b.Events) == 0 {
-		_, err = tx.Exec(`DELETE FROM event_blocks WHERE block_no = ?`, no)
+		err = tx.Do(`DELETE FROM event_blocks WHERE block_no = ?`, no)
 	} else {
 		b.Heads, b.Payloads = eventblock.Encode(b.Events)
-		_, err = tx.Exec(`UPDATE event_blocks SET events = ?, heads = ?, payloads = ? WHERE block_no = ?`, len(b.Events), b.Heads, b.Payloads, no)
+		err = tx.Do(`UPDATE event_blocks SET events = ?, heads = ?, payloads = ? WHERE block_no = ?`, len(b.Events), b.Heads, b.Payloads, no)
 	}
 	if err == nil {
 		err = RaisePruned(tx, b.ProjectNo, highest)
@@ -110,7 +109,7 @@ func Prune(tx *store.Tx, projectNo, no int64, cutoff time.Time) (removed int, er
 	}
 	// A damaged block must not stop retention. It loses its seconds as they expire, and goes with the last.
 	const seconds = `FROM event_block_seconds WHERE project_no = ?1 AND block_no = ?2 AND second <`
-	if _, err := tx.Exec(`DELETE `+seconds+` ?3`, projectNo, no, kept); err != nil {
+	if err := tx.Do(`DELETE `+seconds+` ?3`, projectNo, no, kept); err != nil {
 		return 0, err
 	}
 	err = tx.QueryRow(`DELETE FROM event_blocks WHERE block_no = ?2 AND NOT EXISTS (SELECT 1 `+seconds+`= last_second) RETURNING events`,
@@ -118,7 +117,7 @@ func Prune(tx *store.Tx, projectNo, no int64, cutoff time.Time) (removed int, er
 	if err != nil {
 		return 0, store.NoRowIsZero(err)
 	}
-	if _, err := tx.Exec(`DELETE FROM event_block_tasks WHERE block_no = ?`, no); err != nil {
+	if err := tx.Do(`DELETE FROM event_block_tasks WHERE block_no = ?`, no); err != nil {
 		return 0, err
 	}
 	return removed, RaisePruned(tx, projectNo, no)

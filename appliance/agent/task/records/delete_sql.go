@@ -44,7 +44,7 @@ func (r *Service) deleteTasks(tx *store.Tx, projectNo int64, f task.Filter, ids 
 // and does not bring the text back.
 func emptyEvents(tx *store.Tx, taskNos []int64) error {
 	for _, taskNo := range taskNos {
-		if _, err := tx.Exec(`UPDATE events SET payload = '{}' WHERE task_no = ?`, taskNo); err != nil {
+		if err := tx.Do(`UPDATE events SET payload = '{}' WHERE task_no = ?`, taskNo); err != nil {
 			return err
 		}
 	}

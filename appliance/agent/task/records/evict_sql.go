@@ -83,12 +83,12 @@ func deleteTaskWithEvents(tx *store.Tx, projectNo, taskNo int64, gone *removal) 
 	if err := tx.QueryRow(`SELECT count(*), coalesce(max(event_no), 0) FROM events WHERE task_no = ?`, taskNo).Scan(&events, &highest); err != nil {
 		return err
 	}
-	if _, err := tx.Exec(`DELETE FROM events WHERE task_no = ?`, taskNo); err != nil {
+	if err := tx.Do(`DELETE FROM events WHERE task_no = ?`, taskNo); err != nil {
 		return err
 	}
 	gone.tasks++
 	gone.addEvents(projectNo, events, highest)
-	if _, err := tx.Exec(sqlDeleteTaskNo, taskNo); err != nil {
+	if err := tx.Do(sqlDeleteTaskNo, taskNo); err != nil {
 		return err
 	}
 	return gone.addPacked(tx, taskNo)

@@ -65,7 +65,7 @@ func anyWorkerSilent(tx store.Reader, before time.Time) (any bool, err error) {
 // SilenceWorkers marks at most limit online workers without a connection unknown that were last heard before the time. Who is said
 // to be heard in the future is heard now.
 func SilenceWorkers(tx *store.Tx, before time.Time, limit int) (int, error) {
-	if _, err := tx.Exec(`UPDATE workers SET last_heartbeat = ? WHERE state = 'online' AND last_heartbeat > ?`, tx.Now(),
+	if err := tx.Do(`UPDATE workers SET last_heartbeat = ? WHERE state = 'online' AND last_heartbeat > ?`, tx.Now(),
 		tx.Now()); err != nil {
 		return 0, err
 	}

@@ -94,7 +94,7 @@ var sqlInsertWords = store.NewInsert("task_segment_words", `segment_no, last_has
 // storeSegment does nothing if the segment has become stale since beginSegment. One without tasks is removed.
 func storeSegment(tx *store.Tx, b *segmentBuilder) (indexed int, err error) {
 	if b.tasks == 0 {
-		_, err := tx.Exec(`DELETE FROM task_segments WHERE segment_no = ? AND state = 'building'`, b.no)
+		err := tx.Do(`DELETE FROM task_segments WHERE segment_no = ? AND state = 'building'`, b.no)
 		return 0, err
 	}
 	res, err := tx.Exec(`UPDATE task_segments SET state = 'indexed', first_id = ?, oldest_at = ?, newest_at = ?, tasks = ?, base_no = ?,
@@ -108,7 +108,7 @@ first_active_at = ?, last_active_at = ? WHERE segment_no = ? AND state = 'buildi
 		if err != nil {
 			return 0, err
 		}
-		if _, err := tx.Exec(`INSERT INTO task_segment_labels (segment_no, label, states, slowest) VALUES (?, ?, ?, ?)`,
+		if err := tx.Do(`INSERT INTO task_segment_labels (segment_no, label, states, slowest) VALUES (?, ?, ?, ?)`,
 			b.no, label, states, b.labels[label].slowest); err != nil {
 			return 0, err
 		}

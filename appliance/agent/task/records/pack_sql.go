@@ -84,7 +84,7 @@ func storeWindow(tx *store.Tx, w *window) (moved int, err error) {
 			return 0, err
 		}
 		seconds := slices.Sorted(maps.Keys(packed.BySecond.Count(b.Events)))
-		if _, err := tx.Exec(`INSERT INTO event_blocks (block_no, project_no, first_no, first_second, last_second, events, heads, payloads)
+		if err := tx.Do(`INSERT INTO event_blocks (block_no, project_no, first_no, first_second, last_second, events, heads, payloads)
 VALUES (?, ?, ?, ?, ?, ?, ?, ?)`, b.No, b.ProjectNo, b.Events[0].No, seconds[0], seconds[len(seconds)-1], len(b.Events), b.Heads, b.Payloads); err != nil {
 			return 0, err
 		}
@@ -93,7 +93,7 @@ VALUES (?, ?, ?, ?, ?, ?, ?, ?)`, b.No, b.ProjectNo, b.Events[0].No, seconds[0],
 		}
 		moved += len(b.Events)
 	}
-	_, err = tx.Exec(packed.SQLRaiseMeta, packedKey, strconv.FormatInt(w.upTo, 10))
+	err = tx.Do(packed.SQLRaiseMeta, packedKey, strconv.FormatInt(w.upTo, 10))
 	return moved, err
 }
 

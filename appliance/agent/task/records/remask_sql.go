@@ -28,16 +28,15 @@ func (t maskedTable) selectBefore(tx store.Reader, before int64, limit int) ([]m
 // update also drops the task's segment of the index, where the hash of a PIN would give it away.
 func (t maskedTable) update(tx *store.Tx, rowNo int64, values map[string]string) error {
 	for column, value := range values {
-		if _, err := tx.Exec(`UPDATE `+t.name+` SET `+column+` = ? WHERE rowid = ?`, value, rowNo); err != nil {
+		if err := tx.Do(`UPDATE `+t.name+` SET `+column+` = ? WHERE rowid = ?`, value, rowNo); err != nil {
 			return err
 		}
 	}
 	if !t.isIndexed {
 		return nil
 	}
-	_, err := tx.Exec(`UPDATE task_segments SET state = 'stale' WHERE state <> 'stale'
+	return tx.Do(`UPDATE task_segments SET state = 'stale' WHERE state <> 'stale'
 AND segment_no = (SELECT segment_no FROM segment_of_task WHERE task_no = (SELECT task_no FROM `+t.name+` WHERE rowid = ?))`, rowNo)
-	return err
 }
 
 func argumentsToSeal(tx store.Reader, taskNo int64) (t task.Task, project uuid.UUID, err error) {
@@ -47,8 +46,7 @@ func argumentsToSeal(tx store.Reader, taskNo int64) (t task.Task, project uuid.U
 }
 
 func storeSealed(tx *store.Tx, taskNo int64, sealed []byte) error {
-	_, err := tx.Exec(`UPDATE tasks SET sealed = ? WHERE task_no = ?`, store.BytesOrNull(sealed), taskNo)
-	return err
+	return tx.Do(`UPDATE tasks SET sealed = ? WHERE task_no = ?`, store.BytesOrNull(sealed), taskNo)
 }
 
 func blocksBefore(tx store.Reader, before int64, limit int) ([]int64, error) {

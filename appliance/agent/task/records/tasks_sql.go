@@ -50,7 +50,7 @@ func pruneTasks(tx *store.Tx, projectNo int64, cutoff time.Time, after, before u
 		return 0, next, err
 	}
 	for _, no := range gone {
-		if _, err := tx.Exec(sqlDeleteTaskNo, no); err != nil {
+		if err := tx.Do(sqlDeleteTaskNo, no); err != nil {
 			return 0, next, err
 		}
 	}

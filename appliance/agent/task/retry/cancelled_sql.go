@@ -29,18 +29,16 @@ FROM chain`, t.ProjectNo, t.Engine, t.TaskID)
 
 // MarkCancelled records that a user no longer wants the task or the rest of its Chain, whether or not the command stops anything.
 func (t Target) MarkCancelled(tx *store.Tx, commandNo int64) error {
-	_, err := tx.Exec(sqlChain+`INSERT INTO cancelled_tasks (project_no, engine, task_id, command_no) SELECT ?1, ?2, id, ?4 FROM chain
+	return tx.Do(sqlChain+`INSERT INTO cancelled_tasks (project_no, engine, task_id, command_no) SELECT ?1, ?2, id, ?4 FROM chain
 WHERE true ON CONFLICT DO UPDATE SET command_no = max(command_no, ?4)`, t.ProjectNo, t.Engine, t.TaskID, commandNo)
-	return err
 }
 
 // WatchForRun records what is known of a task that MarkCancelled has just marked, so that MissedCancels can tell a later run from it.
 func (t Target) WatchForRun(tx *store.Tx) error {
 	const ofTask = ` WHERE project_no = ?1 AND engine = ?2 AND task_id = ?3`
-	_, err := tx.Exec(`UPDATE cancelled_tasks SET known_start = (SELECT started_at FROM tasks`+ofTask+`),
+	return tx.Do(`UPDATE cancelled_tasks SET known_start = (SELECT started_at FROM tasks`+ofTask+`),
 watched_since = iif((SELECT state FROM tasks`+ofTask+`) IN ('success', 'failure', 'revoked'), NULL, ?4)`+ofTask,
 		t.ProjectNo, t.Engine, t.TaskID, tx.Now())
-	return err
 }
 
 // A start that was known does not count, even if the worker's clock dates it after the cancel. One that was reported late counts if
@@ -76,9 +74,8 @@ WHERE x.project_no = ? AND x.engine = ? AND x.task_id = ? AND t.state = 'started
 
 // LiftCancels forgets the cancels of the tasks that a new command retries. A cancel that is found later is therefore newer than it.
 func LiftCancels(tx *store.Tx, commandNo int64) error {
-	_, err := tx.Exec(`DELETE FROM cancelled_tasks WHERE (project_no, engine, task_id) IN
+	return tx.Do(`DELETE FROM cancelled_tasks WHERE (project_no, engine, task_id) IN
 (SELECT project_no, engine, task_id FROM task_retries x WHERE command_no = ? AND `+SQLNamedRetry+`)`, commandNo)
-	return err
 }
 
 // UnsettledRetries lists the commands that retry the task and are open or unconfirmed.

@@ -39,7 +39,7 @@ func SelectDoneMessages(tx store.Reader) ([]int64, error) {
 func DropDoneMessages(tx *store.Tx, taskNos []int64) error {
 	list, err := store.JSONText(taskNos)
 	if err == nil {
-		_, err = tx.Exec(`UPDATE failure_reports SET sealed = NULL WHERE task_no IN (SELECT value FROM json_each(?)) AND `+sqlMessageIsDone, list)
+		err = tx.Do(`UPDATE failure_reports SET sealed = NULL WHERE task_no IN (SELECT value FROM json_each(?)) AND `+sqlMessageIsDone, list)
 	}
 	return err
 }
@@ -62,7 +62,7 @@ CROSS JOIN projects p USING (project_no) WHERE m.task_no < ? AND m.sealed IS NOT
 		for _, m := range all {
 			label := MessageLabel(m.project, m.taskID)
 			if text, current, unreadable := box.Open(m.sealed, label); err == nil && unreadable == nil && !current {
-				_, err = tx.Exec(`UPDATE failure_reports SET sealed = ? WHERE task_no = ?`, box.Seal(text, label), m.taskNo)
+				err = tx.Do(`UPDATE failure_reports SET sealed = ? WHERE task_no = ?`, box.Seal(text, label), m.taskNo)
 				changed++
 			}
 		}

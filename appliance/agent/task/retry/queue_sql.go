@@ -12,10 +12,9 @@ ORDER BY x.command_no DESC LIMIT 1)), t.queue), ''))`
 
 // recordQueue makes the task's retry evidence of where the next one of its name goes.
 func (t Target) recordQueue(tx *store.Tx, commandNo int64) error {
-	_, err := tx.Exec(`UPDATE task_retries SET (task_name, task_queue) =
+	return tx.Do(`UPDATE task_retries SET (task_name, task_queue) =
 (SELECT name, queue FROM tasks WHERE project_no = ?1 AND engine = ?2 AND task_id = ?3)
 WHERE project_no = ?1 AND engine = ?2 AND task_id = ?3 AND command_no = ?4 AND new_task_id <> task_id`, t.ProjectNo, t.Engine, t.TaskID, commandNo)
-	return err
 }
 
 // Move is how the retry that made the task has changed queues.

@@ -19,9 +19,9 @@ WHERE true ON CONFLICT DO UPDATE SET named_task_id = ?3 WHERE task_retries.task_
 // Begin records that a new command retries the task. It also counts for the tasks that earlier retries made, which are the same work:
 // otherwise a failed first retry would be retried after the second has succeeded.
 func (t Target) Begin(tx *store.Tx, commandNo int64, isExact bool) error {
-	_, err := tx.Exec(sqlBeginRetry, t.ProjectNo, t.Engine, t.TaskID, commandNo, isExact)
+	err := tx.Do(sqlBeginRetry, t.ProjectNo, t.Engine, t.TaskID, commandNo, isExact)
 	if err == nil {
-		_, err = tx.Exec(`UPDATE failure_reports SET is_retried = 1 WHERE NOT is_retried
+		err = tx.Do(`UPDATE failure_reports SET is_retried = 1 WHERE NOT is_retried
 AND task_no = (SELECT task_no FROM tasks WHERE project_no = ? AND engine = ? AND task_id = ?)`, t.ProjectNo, t.Engine, t.TaskID)
 	}
 	return err
@@ -29,13 +29,12 @@ AND task_no = (SELECT task_no FROM tasks WHERE project_no = ? AND engine = ? AND
 
 // Withdraw records that the command skips the task after all.
 func (t Target) Withdraw(tx *store.Tx, commandNo int64) error {
-	_, err := tx.Exec(`DELETE FROM task_retries WHERE command_no = ? AND named_task_id = ?`, commandNo, t.TaskID)
-	return err
+	return tx.Do(`DELETE FROM task_retries WHERE command_no = ? AND named_task_id = ?`, commandNo, t.TaskID)
 }
 
 // Report records the agent's result for the task, even a late one. A confirmed retry stays confirmed.
 func (t Target) Report(tx *store.Tx, commandNo int64, state State, newTaskID string) error {
-	_, err := tx.Exec(`UPDATE task_retries SET state = ?, new_task_id = ? WHERE command_no = ? AND named_task_id = ? AND state <> 'retried'`,
+	err := tx.Do(`UPDATE task_retries SET state = ?, new_task_id = ? WHERE command_no = ? AND named_task_id = ? AND state <> 'retried'`,
 		string(state), store.OrNull(newTaskID), commandNo, t.TaskID)
 	if err != nil || newTaskID == "" || newTaskID == t.TaskID {
 		return err
@@ -48,8 +47,7 @@ func (t Target) Report(tx *store.Tx, commandNo int64, state State, newTaskID str
 
 // EndRetries gives a state to the tasks of a command for which no result has come.
 func EndRetries(tx *store.Tx, commandNo int64, state State) error {
-	_, err := tx.Exec(`UPDATE task_retries SET state = ? WHERE command_no = ? AND state = 'in_progress'`, string(state), commandNo)
-	return err
+	return tx.Do(`UPDATE task_retries SET state = ? WHERE command_no = ? AND state = 'in_progress'`, string(state), commandNo)
 }
 
 // Targets lists the tasks of a command.
@@ -63,7 +61,6 @@ func Targets(tx store.Reader, commandNo int64) ([]Target, error) {
 // MarkRetriesUnknown records after a restore that any failed or missing task may have been retried since the backup.
 func MarkRetriesUnknown(tx *store.Tx) error {
 	const from = `SELECT project_no, engine, task_id, 0, task_id, 'unknown', finished_at FROM tasks t WHERE `
-	_, err := tx.Exec(`INSERT OR REPLACE INTO task_retries (project_no, engine, task_id, command_no, named_task_id, state, task_finished_at) ` +
+	return tx.Do(`INSERT OR REPLACE INTO task_retries (project_no, engine, task_id, command_no, named_task_id, state, task_finished_at) ` +
 		from + `state = 'failure' UNION ALL ` + from + task.SQLMissing)
-	return err
 }

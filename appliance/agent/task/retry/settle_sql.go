@@ -14,13 +14,11 @@ UPDATE tasks AS t SET settled_at = iif(?4, max(?5, ` + task.SQLActiveAt + `), NU
 WHERE project_no = ?1 AND engine = ?2 AND task_id IN (SELECT id FROM same_work)`
 
 func (t Target) SetSettled(tx *store.Tx, settled bool) error {
-	_, err := tx.Exec(sqlSetSettled, t.ProjectNo, t.Engine, t.TaskID, settled, tx.Now())
-	return err
+	return tx.Do(sqlSetSettled, t.ProjectNo, t.Engine, t.TaskID, settled, tx.Now())
 }
 
 // Unsettle applies to the tasks that a new command retries. One that is found settled later was therefore settled after it.
 func Unsettle(tx *store.Tx, commandNo int64) error {
-	_, err := tx.Exec(`UPDATE tasks SET settled_at = NULL WHERE settled_at IS NOT NULL AND (project_no, engine, task_id) IN
+	return tx.Do(`UPDATE tasks SET settled_at = NULL WHERE settled_at IS NOT NULL AND (project_no, engine, task_id) IN
 (SELECT project_no, engine, task_id FROM task_retries WHERE command_no = ? AND state = 'in_progress')`, commandNo)
-	return err
 }

@@ -16,7 +16,7 @@ import (
 func PackAll(t testing.TB, db store.Lane, now time.Time) int {
 	t.Helper()
 	exec := func(statement string, args ...any) {
-		if err := db.Update(t.Context(), "test", func(tx *store.Tx) error { _, err := tx.Exec(statement, args...); return err }); err != nil {
+		if err := db.Update(t.Context(), "test", func(tx *store.Tx) error { return tx.Do(statement, args...) }); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -65,10 +65,9 @@ func tasksToFollow(tx store.Reader) ([]MarkedTask, error) {
 
 // SetLossMark stores the mark for the task's present start. updated_at stays, because it bounds the time of that start.
 func SetLossMark(tx *store.Tx, taskNo int64, m Mark) error {
-	_, err := tx.Exec(`UPDATE tasks AS t SET lost_run = started_at, missed_by = nullif(?1, ''), lost_reason = nullif(?2, ''), missing_at = ?3,
+	return tx.Do(`UPDATE tasks AS t SET lost_run = started_at, missed_by = nullif(?1, ''), lost_reason = nullif(?2, ''), missing_at = ?3,
 ack_mode = coalesce(nullif(?4, 0), iif(?3 IS NULL, NULL, `+task.SQLWorkerAck+`)), probed_at = ?5, backend_state = nullif(?6, ''), lost_at = ?7,
 broker_loss = iif(lost_run IS started_at, broker_loss, NULL) WHERE task_no = ?8`, m.missedBy, m.Reason, m.missingAt, int(m.Ack), m.probedAt, m.backend, m.LostAt, taskNo)
-	return err
 }
 
 // NoteUnacknowledged takes the ids of the Celery tasks whose messages the broker still holds. It will deliver a missing one again,
@@ -78,14 +77,12 @@ func NoteUnacknowledged(tx *store.Tx, projectNo int64, taskIDs []string) error {
 		return nil
 	}
 	ids, _ := json.Marshal(taskIDs) // strings cannot fail
-	_, err := tx.Exec(`UPDATE tasks INDEXED BY tasks_missing SET ack_mode = ?3 WHERE missing_at IS NOT NULL AND project_no = ?1
+	return tx.Do(`UPDATE tasks INDEXED BY tasks_missing SET ack_mode = ?3 WHERE missing_at IS NOT NULL AND project_no = ?1
 AND engine = 'celery' AND ack_mode IS NOT ?3 AND task_id IN (SELECT value FROM json_each(?2))`, projectNo, string(ids), int(ackLate))
-	return err
 }
 
 func endWithoutResult(tx *store.Tx, taskNo int64) error {
-	_, err := tx.Exec(`UPDATE tasks SET state = 'unknown', updated_at = ? WHERE task_no = ?`, tx.Now(), taskNo)
-	return err
+	return tx.Do(`UPDATE tasks SET state = 'unknown', updated_at = ? WHERE task_no = ?`, tx.Now(), taskNo)
 }
 
 // namesWithoutResult returns the names of the latest tasks that ended without a result.

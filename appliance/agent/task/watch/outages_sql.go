@@ -65,13 +65,12 @@ func selectFleet(tx store.Reader, projectNo int64) (fleet []member, err error) {
 
 // setWorkerReplaced passes a crash count on to a worker that came after the old one's death.
 func setWorkerReplaced(tx *store.Tx, s succession) error {
-	_, err := tx.Exec(`UPDATE workers SET replaced_by = ? WHERE worker_no = ?`, s.next.no, s.old.no)
+	err := tx.Do(`UPDATE workers SET replaced_by = ? WHERE worker_no = ?`, s.next.no, s.old.no)
 	if err != nil || !s.next.arrivedAt.After(s.old.leftAt) {
 		return err
 	}
-	_, err = tx.Exec(`UPDATE workers SET crashes = workers.crashes + old.crashes, crashed_at = coalesce(workers.crashed_at, old.crashed_at)
+	return tx.Do(`UPDATE workers SET crashes = workers.crashes + old.crashes, crashed_at = coalesce(workers.crashed_at, old.crashed_at)
 FROM workers old WHERE workers.worker_no = ? AND old.worker_no = ?`, s.next.no, s.old.no)
-	return err
 }
 
 // hasUnknownNewcomer reports whether the worker's agent has a process that came about the time of the worker's end, and has not said
@@ -85,8 +84,7 @@ AND NOT EXISTS (SELECT 1 FROM workers o WHERE o.slot_no = n.agent_worker_no))`,
 }
 
 func confirmDown(tx *store.Tx, worker uuid.UUID) error {
-	_, err := tx.Exec(`UPDATE workers SET offline_notified = 1 WHERE id = ?`, worker)
-	return err
+	return tx.Do(`UPDATE workers SET offline_notified = 1 WHERE id = ?`, worker)
 }
 
 // ConfirmedUnserved returns the queues that have been without a worker for the grace period.
@@ -100,6 +98,5 @@ func ConfirmedUnserved(tx store.Reader, projectNo int64) (map[uuid.UUID]bool, er
 }
 
 func confirmUnserved(tx *store.Tx, queue uuid.UUID, confirmed bool) error {
-	_, err := tx.Exec(`UPDATE queues SET unserved_notified = ? WHERE id = ?`, confirmed, queue)
-	return err
+	return tx.Do(`UPDATE queues SET unserved_notified = ? WHERE id = ?`, confirmed, queue)
 }

@@ -80,11 +80,11 @@ func markUnaccounted(tx *store.Tx, tasks []unaccounted, ask bool) (err error) {
 	for i := 0; err == nil && i < len(tasks); i++ {
 		t := &tasks[i]
 		if t.isOverdue { // The mark is for no start, so none that follows is taken for lost.
-			_, err = tx.Exec(`UPDATE tasks SET lost_at = ?, lost_reason = 'overdue', lost_run = NULL, missing_at = NULL
+			err = tx.Do(`UPDATE tasks SET lost_at = ?, lost_reason = 'overdue', lost_run = NULL, missing_at = NULL
 WHERE task_no = ? AND updated_at = ?`, tx.Now(), t.no, t.updatedAt)
 			continue
 		}
-		_, err = tx.Exec(`UPDATE tasks SET state = 'unknown', updated_at = ?1, lost_run = started_at, missing_at = iif(?4 AND ?5, ?1, NULL),
+		err = tx.Do(`UPDATE tasks SET state = 'unknown', updated_at = ?1, lost_run = started_at, missing_at = iif(?4 AND ?5, ?1, NULL),
 lost_at = iif(?4, ?1, NULL), lost_reason = iif(?4, 'in_gap', NULL), probed_at = NULL, broker_loss = iif(?4 AND ?6, ?1, NULL)
 WHERE task_no = ?2 AND updated_at = ?3`, tx.Now(), t.no, t.updatedAt, !t.isExplained, ask, t.mayBeLost)
 	}

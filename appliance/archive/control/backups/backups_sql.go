@@ -23,14 +23,12 @@ func selectBackups(tx store.Reader) ([]*Backup, error) {
 }
 
 func insertBackup(tx *store.Tx, policyNo int64, p Pair) error {
-	_, err := tx.Exec(`INSERT INTO archive_backups (id, batch_no, source_root, upstream, target, target_root) VALUES (?, ?, ?, iif(?, ?, NULL), ?, ?)`,
+	return tx.Do(`INSERT INTO archive_backups (id, batch_no, source_root, upstream, target, target_root) VALUES (?, ?, ?, iif(?, ?, NULL), ?, ?)`,
 		uuid.New(), policyNo, p.SourceRoot, p.Replicates, p.Upstream, p.Target, p.TargetRoot)
-	return err
 }
 
 func deleteBackup(tx *store.Tx, no int64) error {
-	_, err := tx.Exec(`DELETE FROM archive_backups WHERE backup_no = ?`, no)
-	return err
+	return tx.Do(`DELETE FROM archive_backups WHERE backup_no = ?`, no)
 }
 
 // updateProgress changes what is stored now. Its error ends the work of a backup that was removed meanwhile.
@@ -46,7 +44,7 @@ func updateProgress(tx *store.Tx, id uuid.UUID, change func(*Progress) error) (p
 		return p, err
 	}
 	if text, err = store.JSONText(p); err == nil {
-		_, err = tx.Exec(`UPDATE archive_backups SET progress = ? WHERE id = ?`, text, id)
+		err = tx.Do(`UPDATE archive_backups SET progress = ? WHERE id = ?`, text, id)
 	}
 	return p, err
 }
@@ -67,15 +65,13 @@ func selectSnapshotsFrom(tx store.Reader, backupNo, number int64, before int) ([
 
 // putSnapshot writes nothing if the row is there already.
 func putSnapshot(tx *store.Tx, backupNo int64, s Snapshot) error {
-	_, err := tx.Exec(`INSERT INTO archive_snapshots (backup_no, number, taken_at, files, bytes, lost, pinned) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)
+	return tx.Do(`INSERT INTO archive_snapshots (backup_no, number, taken_at, files, bytes, lost, pinned) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)
 		ON CONFLICT DO UPDATE SET taken_at = ?3, files = ?4, bytes = ?5, lost = ?6, pinned = ?7 WHERE taken_at <> ?3`,
 		backupNo, s.Number, s.At, s.Files, s.Bytes, s.Lost, s.Pinned)
-	return err
 }
 
 func deleteSnapshot(tx *store.Tx, backupNo int64, number uint64) error {
-	_, err := tx.Exec(`DELETE FROM archive_snapshots WHERE backup_no = ? AND number = ?`, backupNo, int64(number))
-	return err
+	return tx.Do(`DELETE FROM archive_snapshots WHERE backup_no = ? AND number = ?`, backupNo, int64(number))
 }
 
 // evictions are those from a backup's source that its destination has not been told of.

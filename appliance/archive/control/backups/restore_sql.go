@@ -47,7 +47,7 @@ func isBesideTaken(tx store.Reader, name string) (taken bool, err error) {
 func putRestore(tx *store.Tx, r *Restore) error {
 	plan, err := store.JSONText(r.Plan)
 	if err == nil {
-		_, err = tx.Exec(`INSERT INTO archive_restores (id, state, plan, created_by, created_at, updated_at) VALUES (?1, ?2, ?3, ?4, ?5, ?6)
+		err = tx.Do(`INSERT INTO archive_restores (id, state, plan, created_by, created_at, updated_at) VALUES (?1, ?2, ?3, ?4, ?5, ?6)
 			ON CONFLICT DO UPDATE SET state = ?2, plan = ?3, updated_at = ?6`, r.ID, string(r.State), plan, r.CreatedBy, r.CreatedAt, tx.Now())
 	}
 	return err

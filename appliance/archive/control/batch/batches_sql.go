@@ -51,15 +51,14 @@ func insertBatch(tx *store.Tx, b *Batch, w Wish) error {
 }
 
 func updateBatch(tx *store.Tx, b *Batch) error {
-	_, err := tx.Exec(`UPDATE archive_batches SET title = ?, state = ?, paused = ?, hours = ?, sums = ?, error = ?, started_by = ?, started_at = ?,
+	return tx.Do(`UPDATE archive_batches SET title = ?, state = ?, paused = ?, hours = ?, sums = ?, error = ?, started_by = ?, started_at = ?,
 		ended_at = ? WHERE batch_no = ?`, b.Title, string(b.State), b.Paused, b.Hours, store.JSON(b.Sums), b.Error, b.StartedBy, b.StartedAt, b.EndedAt, b.No)
-	return err
 }
 
 // putInOrder numbers the batches as they are listed.
 func putInOrder(tx *store.Tx, list []Batch) error {
 	for i := range list {
-		if _, err := tx.Exec(`UPDATE archive_batches SET position = ?1 WHERE batch_no = ?2 AND position <> ?1`, i+1, list[i].No); err != nil {
+		if err := tx.Do(`UPDATE archive_batches SET position = ?1 WHERE batch_no = ?2 AND position <> ?1`, i+1, list[i].No); err != nil {
 			return err
 		}
 	}

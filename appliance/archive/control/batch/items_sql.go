@@ -72,23 +72,20 @@ func updateItem(tx *store.Tx, it *Item, from ItemState) (bool, error) {
 
 // putOffLane puts off the other items of an item's lane that fill its root by at least so many bytes.
 func putOffLane(tx *store.Tx, it *Item, atLeast uint64, detail string, until time.Time) error {
-	_, err := tx.Exec(`UPDATE archive_batch_items SET detail = ?1, retry_at = ?2 WHERE state = 'queued' AND batch_no = ?3 AND source_daemon_no = ?4
+	return tx.Do(`UPDATE archive_batch_items SET detail = ?1, retry_at = ?2 WHERE state = 'queued' AND batch_no = ?3 AND source_daemon_no = ?4
 		AND target_daemon_no = ?5 AND operation = ?6 AND root_id = ?7 AND root_bytes >= ?8 AND item_no <> ?9 AND coalesce(retry_at, 0) < ?2`,
 		detail, until, it.BatchNo, it.SourceNo, it.TargetNo, int32(it.Request.Operation), it.Root, int64(atLeast), it.No)
-	return err
 }
 
 // Hurry has the items of a batch that were put off tried at once.
 func Hurry(tx *store.Tx, batchNo int64) error {
-	_, err := tx.Exec(`UPDATE archive_batch_items SET retry_at = NULL, holder_id = NULL WHERE state = 'queued' AND batch_no = ? AND retry_at IS NOT NULL`, batchNo)
-	return err
+	return tx.Do(`UPDATE archive_batch_items SET retry_at = NULL, holder_id = NULL WHERE state = 'queued' AND batch_no = ? AND retry_at IS NOT NULL`, batchNo)
 }
 
 // HurryDaemon is Hurry for the items of all batches that need a daemon, except those that wait for a job.
 func HurryDaemon(tx *store.Tx, daemonNo int64) error {
-	_, err := tx.Exec(`UPDATE archive_batch_items SET retry_at = NULL WHERE state = 'queued' AND retry_at IS NOT NULL AND holder_id IS NULL
+	return tx.Do(`UPDATE archive_batch_items SET retry_at = NULL WHERE state = 'queued' AND retry_at IS NOT NULL AND holder_id IS NULL
 		AND ? IN (source_daemon_no, target_daemon_no)`, daemonNo)
-	return err
 }
 
 const sqlHolderEnded = `holder_id IS NOT NULL AND EXISTS (SELECT 1 FROM archive_jobs j WHERE j.id = holder_id AND j.` + jobsql.Ended + `)`
@@ -99,30 +96,27 @@ func anyHolderEnded(tx store.Reader) (found bool, err error) {
 }
 
 func releaseHeld(tx *store.Tx) error {
-	_, err := tx.Exec(`UPDATE archive_batch_items SET retry_at = NULL, holder_id = NULL WHERE ` + sqlHolderEnded)
-	return err
+	return tx.Do(`UPDATE archive_batch_items SET retry_at = NULL, holder_id = NULL WHERE ` + sqlHolderEnded)
 }
 
 // cancelItems ends the items of a batch that have no job; itemNo 0: all of them.
 func cancelItems(tx *store.Tx, batchNo, itemNo int64) error {
-	_, err := tx.Exec(`UPDATE archive_batch_items SET state = 'cancelled', detail = 'a user removed it from the queue', ended_at = ?1, retry_at = NULL,
+	return tx.Do(`UPDATE archive_batch_items SET state = 'cancelled', detail = 'a user removed it from the queue', ended_at = ?1, retry_at = NULL,
 		holder_id = NULL WHERE state IN ('new', 'queued') AND batch_no = ?2 AND ?3 IN (0, item_no)`, tx.Now(), batchNo, itemNo)
-	return err
 }
 
 // Drop deletes queued items of a policy that it no longer wants; itemNo 0: all of them.
 func Drop(tx *store.Tx, batchNo, itemNo int64) (err error) {
 	if itemNo == 0 {
-		_, err = tx.Exec(`DELETE FROM archive_batch_items WHERE state = 'queued' AND batch_no = ?`, batchNo)
+		err = tx.Do(`DELETE FROM archive_batch_items WHERE state = 'queued' AND batch_no = ?`, batchNo)
 	} else {
-		_, err = tx.Exec(`DELETE FROM archive_batch_items WHERE item_no = ? AND +state = 'queued'`, itemNo)
+		err = tx.Do(`DELETE FROM archive_batch_items WHERE item_no = ? AND +state = 'queued'`, itemNo)
 	}
 	return err
 }
 
 func deleteItem(tx *store.Tx, itemNo int64) error {
-	_, err := tx.Exec(`DELETE FROM archive_batch_items WHERE item_no = ?`, itemNo)
-	return err
+	return tx.Do(`DELETE FROM archive_batch_items WHERE item_no = ?`, itemNo)
 }
 
 // moveItem puts an item before or behind all others of its batch.
@@ -131,9 +125,8 @@ func moveItem(tx *store.Tx, it *Item, first bool) error {
 	if first {
 		place = `min(position) - 1`
 	}
-	_, err := tx.Exec(`UPDATE archive_batch_items SET position = (SELECT `+place+` FROM archive_batch_items WHERE batch_no = ?) WHERE item_no = ?`,
+	return tx.Do(`UPDATE archive_batch_items SET position = (SELECT `+place+` FROM archive_batch_items WHERE batch_no = ?) WHERE item_no = ?`,
 		it.BatchNo, it.No)
-	return err
 }
 
 func selectCounts(tx store.Reader, batchNo int64) (map[ItemState]Count, error) {

@@ -120,7 +120,7 @@ func closeCommand(tx *store.Tx, commandNo int64) (daemonNo int64, err error) {
 	if err != nil || state == Closed {
 		return 0, err
 	}
-	_, err = tx.Exec(`UPDATE daemon_commands SET state = 'closed', closed_at = ?, lease = iif(lease = ?, ?, lease) WHERE command_no = ?`,
+	err = tx.Do(`UPDATE daemon_commands SET state = 'closed', closed_at = ?, lease = iif(lease = ?, ?, lease) WHERE command_no = ?`,
 		tx.Now(), int64(pb.LeaseState_LEASE_STATE_OPEN), int64(pb.LeaseState_LEASE_STATE_SETTLED), commandNo)
 	return daemonNo, err
 }
@@ -150,7 +150,7 @@ func insertDelivery(tx *store.Tx, r *Row, generation int64) (deliveryNo int64, e
 // markDeliveriesSent notes that the bytes of attempts have left, unless they failed. They leave right after their claim.
 func markDeliveriesSent(tx *store.Tx, deliveries []int64) error {
 	for _, no := range deliveries {
-		if _, err := tx.Exec(`UPDATE daemon_deliveries SET sent_at = claimed_at
+		if err := tx.Do(`UPDATE daemon_deliveries SET sent_at = claimed_at
 			WHERE delivery_no = ? AND sent_at IS NULL AND outcome <> 'send_failed'`, no); err != nil {
 			return err
 		}
@@ -160,14 +160,13 @@ func markDeliveriesSent(tx *store.Tx, deliveries []int64) error {
 
 // markDeliveryFailed ends an attempt that is still in flight and not stamped.
 func markDeliveryFailed(tx *store.Tx, deliveryNo int64, reason string) error {
-	_, err := tx.Exec(`UPDATE daemon_deliveries SET outcome = 'send_failed', reason = ?
+	return tx.Do(`UPDATE daemon_deliveries SET outcome = 'send_failed', reason = ?
 		WHERE delivery_no = ? AND outcome = 'in_flight' AND sent_at IS NULL`, reason, deliveryNo)
-	return err
 }
 
 // ackDeliveries ends the attempts in flight of a command: the latest as acked, the others as superseded.
 func ackDeliveries(tx *store.Tx, r *Row, reason string) error {
-	_, err := tx.Exec(`UPDATE daemon_deliveries SET outcome = 'acked', acked_at = ?, reason = ?,
+	err := tx.Do(`UPDATE daemon_deliveries SET outcome = 'acked', acked_at = ?, reason = ?,
 			sent_at = iif(outcome = 'in_flight', claimed_at, sent_at)
 		WHERE command_no = ? AND attempt = ? AND outcome <> 'acked'`, tx.Now(), reason, r.No, int64(r.Attempts))
 	if err != nil || r.Attempts <= 1 {
@@ -178,9 +177,8 @@ func ackDeliveries(tx *store.Tx, r *Row, reason string) error {
 
 // outdateDeliveries ends the attempts in flight of a command as superseded.
 func outdateDeliveries(tx *store.Tx, commandNo int64, reason string) error {
-	_, err := tx.Exec(`UPDATE daemon_deliveries SET outcome = 'superseded', reason = ? WHERE command_no = ? AND outcome = 'in_flight'`,
+	return tx.Do(`UPDATE daemon_deliveries SET outcome = 'superseded', reason = ? WHERE command_no = ? AND outcome = 'in_flight'`,
 		reason, commandNo)
-	return err
 }
 
 // pruneCommands deletes up to limit closed commands of no job that nothing refers to and that ended before the

@@ -68,7 +68,7 @@ func anyAbsence(tx store.Reader) (some bool, err error) {
 // insertAbsence counts a copy as archived also when it has lost its verification, as it does when its client restarts or its disk
 // was unmounted. A folder must still be the content of its job, and a source stays a source after a job has restored or repaired it.
 func insertAbsence(tx *store.Tx, a *absence) error {
-	return exec(tx, `INSERT INTO archive_absences (daemon_no, resource_id, content, summary, archived, state, due, alert, since)
+	return tx.Do(`INSERT INTO archive_absences (daemon_no, resource_id, content, summary, archived, state, due, alert, since)
 		VALUES (?1, ?2, ?3, ?4, EXISTS (SELECT 1 FROM archive_copies WHERE daemon_no = ?1 AND resource_id = ?2
 			AND (verified_key = ?3 OR whole_at IS NOT NULL AND verified_job_no IS NOT NULL AND vacated_key IN ('', ?3) OR NOT ?5 AND origin_daemon_no <> 0
 				OR ?5 AND EXISTS (SELECT 1 FROM archive_jobs WHERE job_no = verified_job_no AND instr(definition, ?7) > 0))
@@ -79,36 +79,36 @@ func insertAbsence(tx *store.Tx, a *absence) error {
 }
 
 func updateAbsence(tx *store.Tx, a *absence) error {
-	return exec(tx, `UPDATE archive_absences SET state = ?, due = ?, alert = ? WHERE daemon_no = ? AND resource_id = ? AND content = ?`,
+	return tx.Do(`UPDATE archive_absences SET state = ?, due = ?, alert = ? WHERE daemon_no = ? AND resource_id = ? AND content = ?`,
 		string(a.state), int(a.due), string(a.alert), a.daemonNo, a.resource, a.key)
 }
 
 // updateAbsentSummary changes what the copy is measured against.
 func updateAbsentSummary(tx *store.Tx, a *absence) error {
-	return exec(tx, `UPDATE archive_absences SET summary = ? WHERE daemon_no = ? AND resource_id = ? AND content = ?`,
+	return tx.Do(`UPDATE archive_absences SET summary = ? WHERE daemon_no = ? AND resource_id = ? AND content = ?`,
 		archive.Column(&a.was), a.daemonNo, a.resource, a.key)
 }
 
 // markVacated keeps a folder that takes the name of a renamed or deleted one from counting as the copy of its job once it is scrubbed.
 func markVacated(tx *store.Tx, a *absence) error {
-	return exec(tx, `UPDATE archive_copies SET vacated_key = ? WHERE daemon_no = ? AND resource_id = ? AND vacated_key = ''`,
+	return tx.Do(`UPDATE archive_copies SET vacated_key = ? WHERE daemon_no = ? AND resource_id = ? AND vacated_key = ''`,
 		a.key, a.daemonNo, a.resource)
 }
 
 // deleteAbsence deletes one. If its files live on under another name, so do those of the copies that waited for it to be decided.
 func deleteAbsence(tx *store.Tx, a *absence, renamed bool) error {
-	return exec(tx, `DELETE FROM archive_absences WHERE content = ? AND (daemon_no = ? AND resource_id = ? OR ? AND state = 'gone' AND alert = '')`,
+	return tx.Do(`DELETE FROM archive_absences WHERE content = ? AND (daemon_no = ? AND resource_id = ? OR ? AND state = 'gone' AND alert = '')`,
 		a.key, a.daemonNo, a.resource, renamed)
 }
 
 // DismissAll forgets the absent copies of some content, and so ends their alerts.
 func DismissAll(tx *store.Tx, key string) error {
-	return exec(tx, `DELETE FROM archive_absences WHERE content = ?`, key)
+	return tx.Do(`DELETE FROM archive_absences WHERE content = ?`, key)
 }
 
 // deleteSuperseded deletes the absences at a place that a job has just filled or emptied. Other content that was lost there stays lost.
 func deleteSuperseded(tx *store.Tx, p place) error {
-	return exec(tx, `DELETE FROM archive_absences WHERE daemon_no = ? AND resource_id = ? AND alert <> 'lost'`, p.daemonNo, p.resource)
+	return tx.Do(`DELETE FROM archive_absences WHERE daemon_no = ? AND resource_id = ? AND alert <> 'lost'`, p.daemonNo, p.resource)
 }
 
 func readSummary(b []byte) (*pb.ResourceSummary, error) {

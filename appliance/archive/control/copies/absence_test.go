@@ -98,7 +98,7 @@ func TestACommittedCopyIsScrubbedBeforeItIsListed(t *testing.T) {
 	key := KeyOf(r.ref(0, 0).Identity)
 	r.read(0, key, time.Now(), 2, 100)
 	r.write(func(tx *store.Tx) error {
-		if err := exec(tx, `DELETE FROM daemon_resources WHERE daemon_no = 1`); err != nil {
+		if err := tx.Do(`DELETE FROM daemon_resources WHERE daemon_no = 1`); err != nil {
 			return err
 		}
 		return markOutdated(tx, place{1, r.ref(0, 0).ResourceId})

@@ -16,7 +16,7 @@ func (r *rig) list(asked time.Time, m *pb.ResourceSummary) {
 	m.Resource, m.LogicalBytes, m.SelectedBytes, m.CompletedSelectedBytes, m.FileCount, m.ContentRootId = r.ref(0, 0), 100, 100, 100, 2, "r"
 	r.write(func(tx *store.Tx) error {
 		b, _ := archive.Stored(m)
-		if err := exec(tx, `UPDATE daemon_resources SET summary = ?, seen_at = ? WHERE daemon_no = 1`, b, asked); err != nil {
+		if err := tx.Do(`UPDATE daemon_resources SET summary = ?, seen_at = ? WHERE daemon_no = 1`, b, asked); err != nil {
 			return err
 		}
 		return r.OnListed(tx, r.links[0].Daemon, asked, []*pb.ResourceSummary{m})

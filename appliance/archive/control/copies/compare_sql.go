@@ -23,7 +23,7 @@ func (w Wish) args(more ...any) []any {
 
 func insertWishes(tx *store.Tx, wishes []Wish) error {
 	for _, w := range wishes {
-		if err := exec(tx, `INSERT INTO archive_comparisons (`+wishColumns+`, content, compared_at) VALUES (?, ?, ?, ?, ?, ?, ?, ?)
+		if err := tx.Do(`INSERT INTO archive_comparisons (`+wishColumns+`, content, compared_at) VALUES (?, ?, ?, ?, ?, ?, ?, ?)
 			ON CONFLICT DO NOTHING`, w.args(w.Key, tx.Now())...); err != nil {
 			return err
 		}
@@ -33,18 +33,18 @@ func insertWishes(tx *store.Tx, wishes []Wish) error {
 
 // ForgetComparisons deletes those of a policy, whose patterns they went by.
 func ForgetComparisons(tx *store.Tx, policyNo int64) error {
-	return exec(tx, `DELETE FROM archive_comparisons WHERE policy_no = ?`, policyNo)
+	return tx.Do(`DELETE FROM archive_comparisons WHERE policy_no = ?`, policyNo)
 }
 
 // RenewComparisons has those of a policy made again.
 func (s *Service) RenewComparisons(tx *store.Tx, policyNo int64) error {
 	s.mayCompare(tx)
-	return exec(tx, `UPDATE archive_comparisons SET copy_state = '' WHERE policy_no = ?`, policyNo)
+	return tx.Do(`UPDATE archive_comparisons SET copy_state = '' WHERE policy_no = ?`, policyNo)
 }
 
 // renewComparisonsWith is for a folder that a job has written. One that it has made anew is nobody's copy but its source's.
 func renewComparisonsWith(tx *store.Tx, copied place, isNew bool) error {
-	return exec(tx, `UPDATE archive_comparisons SET copy_state = '', difference = iif(?, json_remove(difference, '$.adopted'), difference)
+	return tx.Do(`UPDATE archive_comparisons SET copy_state = '', difference = iif(?, json_remove(difference, '$.adopted'), difference)
 		WHERE copy_daemon_no = ? AND copy_resource_id = ?`, isNew, copied.daemonNo, copied.resource)
 }
 
@@ -59,7 +59,7 @@ func putComparison(tx *store.Tx, d dueComparison, sourceState string, difference
 			return err
 		}
 	}
-	return exec(tx, `UPDATE archive_comparisons SET content = ?7, source_state = ?8, copy_state = ?9, difference = ?10, compared_at = ?11
+	return tx.Do(`UPDATE archive_comparisons SET content = ?7, source_state = ?8, copy_state = ?9, difference = ?10, compared_at = ?11
 		WHERE `+isWish,
 		d.args(d.Key, sourceState, stateOfFolder(d.copy.summary), text, tx.Now())...)
 }

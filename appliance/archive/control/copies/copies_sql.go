@@ -110,15 +110,10 @@ func countRotten(tx store.Reader) (n int, err error) {
 	return n, err
 }
 
-func exec(tx *store.Tx, query string, args ...any) error {
-	_, err := tx.Exec(query, args...)
-	return err
-}
-
 // putReport stores a report; outdated has the inventory asked about the copy. A reading that is not news stays as it is stored,
 // for it may have ended since.
 func putReport(tx *store.Tx, daemonNo int64, r *pb.CopyReport, scrubbedAt time.Time, news, outdated bool) error {
-	return exec(tx, `INSERT INTO archive_copies (daemon_no, resource_id, report, report_key, scrubbed_at, rotten_since, outdated)
+	return tx.Do(`INSERT INTO archive_copies (daemon_no, resource_id, report, report_key, scrubbed_at, rotten_since, outdated)
 		VALUES (?1, ?2, ?3, ?4, ?5, iif(?6, ?7, NULL), ?8)
 		ON CONFLICT DO UPDATE SET report = ?3, report_key = ?4, scrubbed_at = iif(?9, ?5, scrubbed_at), changed = iif(?9 AND ?5 IS NOT NULL, 0, changed),
 			rotten_since = iif(?6, coalesce(rotten_since, ?7), NULL), outdated = outdated + ?8`,
@@ -127,7 +122,7 @@ func putReport(tx *store.Tx, daemonNo int64, r *pb.CopyReport, scrubbedAt time.T
 }
 
 func putHardware(tx *store.Tx, daemonNo int64, h *pb.Hardware) error {
-	return exec(tx, `INSERT INTO daemon_hardware (daemon_no, hardware) VALUES (?, ?)
+	return tx.Do(`INSERT INTO daemon_hardware (daemon_no, hardware) VALUES (?, ?)
 		ON CONFLICT DO UPDATE SET hardware = excluded.hardware WHERE hardware <> excluded.hardware`, daemonNo, archive.Column(&h))
 }
 
@@ -141,7 +136,7 @@ type reading struct {
 
 // putReading stores a reading. One of a part does not replace one of more of the same content.
 func putReading(tx *store.Tx, p place, r reading) error {
-	return exec(tx, `INSERT INTO archive_copies (daemon_no, resource_id, verified_key, verified_at, verified_job_no, verified_files, verified_bytes)
+	return tx.Do(`INSERT INTO archive_copies (daemon_no, resource_id, verified_key, verified_at, verified_job_no, verified_files, verified_bytes)
 		VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)
 		ON CONFLICT DO UPDATE SET verified_key = ?3, verified_at = ?4, verified_job_no = ?5, verified_files = ?6, verified_bytes = ?7, changed = 0,
 			vacated_key = '' WHERE verified_key <> ?3 OR verified_bytes <= ?7`, p.daemonNo, p.resource, r.key, r.at, r.jobNo, r.files, r.bytes)
@@ -149,19 +144,19 @@ func putReading(tx *store.Tx, p place, r reading) error {
 
 // putSent notes that the bytes of a reading at a target all came from a source. A part does not replace more of the same content.
 func putSent(tx *store.Tx, source place, r reading) error {
-	return exec(tx, `INSERT INTO archive_copies (daemon_no, resource_id, sent_key, sent_at, sent_bytes) VALUES (?1, ?2, ?3, ?4, ?5)
+	return tx.Do(`INSERT INTO archive_copies (daemon_no, resource_id, sent_key, sent_at, sent_bytes) VALUES (?1, ?2, ?3, ?4, ?5)
 		ON CONFLICT DO UPDATE SET sent_key = ?3, sent_at = ?4, sent_bytes = ?5, changed = 0 WHERE sent_key <> ?3 OR sent_bytes <= ?5`,
 		source.daemonNo, source.resource, r.key, r.at, r.bytes)
 }
 
 // putOrigin notes where files of a copy came from. A link stays known until a job has made the whole copy anew.
 func putOrigin(tx *store.Tx, p, origin place, linked, whole bool) error {
-	return exec(tx, `UPDATE archive_copies SET origin_daemon_no = ?1, origin_resource = ?2, linked = ?3
+	return tx.Do(`UPDATE archive_copies SET origin_daemon_no = ?1, origin_resource = ?2, linked = ?3
 		WHERE daemon_no = ?4 AND resource_id = ?5 AND (?3 OR ?6)`, origin.daemonNo, origin.resource, linked, p.daemonNo, p.resource, whole)
 }
 
 func markOutdated(tx *store.Tx, p place) error {
-	return exec(tx, `INSERT INTO archive_copies (daemon_no, resource_id, outdated) VALUES (?, ?, 1) ON CONFLICT DO UPDATE SET outdated = outdated + 1`,
+	return tx.Do(`INSERT INTO archive_copies (daemon_no, resource_id, outdated) VALUES (?, ?, 1) ON CONFLICT DO UPDATE SET outdated = outdated + 1`,
 		p.daemonNo, p.resource)
 }
 
@@ -170,22 +165,22 @@ func markGone(tx *store.Tx, p place) error {
 	if err := deleteSuperseded(tx, p); err != nil {
 		return err
 	}
-	if err := exec(tx, `UPDATE daemon_resources SET absent = 1 WHERE daemon_no = ? AND resource_id = ?`, p.daemonNo, p.resource); err != nil {
+	if err := tx.Do(`UPDATE daemon_resources SET absent = 1 WHERE daemon_no = ? AND resource_id = ?`, p.daemonNo, p.resource); err != nil {
 		return err
 	}
-	return exec(tx, `UPDATE archive_copies SET verified_key = '', verified_at = NULL, scrubbed_at = NULL, sent_key = '', whole_at = NULL
+	return tx.Do(`UPDATE archive_copies SET verified_key = '', verified_at = NULL, scrubbed_at = NULL, sent_key = '', whole_at = NULL
 		WHERE daemon_no = ? AND resource_id = ?`,
 		p.daemonNo, p.resource)
 }
 
 // dropReport forgets a copy that a scrub did not find. Should it come back, a job's reading must not outlive the rot found since.
 func dropReport(tx *store.Tx, p place) error {
-	return exec(tx, `UPDATE archive_copies SET report = NULL, report_key = '', scrubbed_at = NULL, rotten_since = NULL, verified_files = 0,
+	return tx.Do(`UPDATE archive_copies SET report = NULL, report_key = '', scrubbed_at = NULL, rotten_since = NULL, verified_files = 0,
 		verified_bytes = 0, sent_key = '', whole_at = NULL WHERE daemon_no = ? AND resource_id = ?`, p.daemonNo, p.resource)
 }
 
 func dropScrub(tx *store.Tx, p place) error {
-	return exec(tx, `UPDATE archive_copies SET report = NULL, report_key = '', scrubbed_at = NULL, rotten_since = NULL, whole_at = NULL,
+	return tx.Do(`UPDATE archive_copies SET report = NULL, report_key = '', scrubbed_at = NULL, rotten_since = NULL, whole_at = NULL,
 		verified_key = iif(rotten_since IS NULL, verified_key, '') WHERE daemon_no = ? AND resource_id = ?`, p.daemonNo, p.resource)
 }
 
@@ -224,7 +219,7 @@ func markCurrent(tx *store.Tx, daemonNo int64, c change) (current bool, err erro
 			return false, err
 		}
 	}
-	return true, exec(tx, `UPDATE archive_copies SET outdated = 0 WHERE daemon_no = ? AND resource_id = ? AND outdated = ?`, daemonNo, c.resource, c.times)
+	return true, tx.Do(`UPDATE archive_copies SET outdated = 0 WHERE daemon_no = ? AND resource_id = ? AND outdated = ?`, daemonNo, c.resource, c.times)
 }
 
 // selectOverdue returns committed copies of a daemon that still are what was committed, and that were neither read nor ordered
@@ -264,7 +259,7 @@ func selectDueSources(tx store.Reader, daemonNo int64, due time.Time, limit int)
 
 func markOrdered(tx *store.Tx, daemonNo int64, ids []string) error {
 	for _, id := range ids {
-		if err := exec(tx, `INSERT INTO archive_copies (daemon_no, resource_id, ordered_at) VALUES (?1, ?2, ?3)
+		if err := tx.Do(`INSERT INTO archive_copies (daemon_no, resource_id, ordered_at) VALUES (?1, ?2, ?3)
 			ON CONFLICT DO UPDATE SET ordered_at = ?3`, daemonNo, id, tx.Now()); err != nil {
 			return err
 		}
@@ -273,19 +268,19 @@ func markOrdered(tx *store.Tx, daemonNo int64, ids []string) error {
 }
 
 func forgetDaemon(tx *store.Tx, daemonNo int64) error {
-	if err := exec(tx, `DELETE FROM archive_copies WHERE daemon_no = ?`, daemonNo); err != nil {
+	if err := tx.Do(`DELETE FROM archive_copies WHERE daemon_no = ?`, daemonNo); err != nil {
 		return err
 	}
-	if err := exec(tx, `DELETE FROM archive_absences WHERE daemon_no = ?`, daemonNo); err != nil {
+	if err := tx.Do(`DELETE FROM archive_absences WHERE daemon_no = ?`, daemonNo); err != nil {
 		return err
 	}
-	if err := exec(tx, `DELETE FROM archive_comparisons WHERE ? IN (daemon_no, copy_daemon_no)`, daemonNo); err != nil {
+	if err := tx.Do(`DELETE FROM archive_comparisons WHERE ? IN (daemon_no, copy_daemon_no)`, daemonNo); err != nil {
 		return err
 	}
-	if err := exec(tx, `DELETE FROM archive_mirrors WHERE ? IN (daemon_no, source_daemon_no)`, daemonNo); err != nil {
+	if err := tx.Do(`DELETE FROM archive_mirrors WHERE ? IN (daemon_no, source_daemon_no)`, daemonNo); err != nil {
 		return err
 	}
-	return exec(tx, `DELETE FROM daemon_hardware WHERE daemon_no = ?`, daemonNo)
+	return tx.Do(`DELETE FROM daemon_hardware WHERE daemon_no = ?`, daemonNo)
 }
 
 // proven is a job with all its evidence.

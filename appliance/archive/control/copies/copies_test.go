@@ -130,7 +130,7 @@ func newRig(t testing.TB) *rig {
 	r.write(func(tx *store.Tx) error {
 		for no, name := range []string{"attic", "cellar"} {
 			r.links = append(r.links, archive.Link{Daemon: archive.DaemonRef{No: int64(no + 1), ID: uuid.New()}})
-			if err := exec(tx, `INSERT INTO daemons (id, name, role, software, major, minor, negotiated_minor, limits, generation, generation_used,
+			if err := tx.Do(`INSERT INTO daemons (id, name, role, software, major, minor, negotiated_minor, limits, generation, generation_used,
 				instance_id, state_epoch, epoch_since, first_epoch, online, registered_at, last_seen_at, created_at)
 				VALUES (?1, ?2, 3, '', 2, 0, 0, x'', 1, 1, ?1, ?1, 1, ?1, 1, 1, 1, 1)`, r.links[no].Daemon.ID, name); err != nil {
 				return err
@@ -164,7 +164,7 @@ func (r *rig) hold(n int) {
 		for i := range 2 * n {
 			ref := r.ref(i%2, i/2)
 			b, _ := archive.Stored(&pb.ResourceSummary{Resource: ref, LogicalBytes: 100, SelectedBytes: 100, CompletedSelectedBytes: 100, FileCount: 2, ContentRootId: "r"})
-			if err := exec(tx, `INSERT INTO daemon_resources (daemon_no, resource_id, name, tree, summary, revision, first_query, seen_at)
+			if err := tx.Do(`INSERT INTO daemon_resources (daemon_no, resource_id, name, tree, summary, revision, first_query, seen_at)
 				VALUES (?, ?, ?, ?, ?, 1, 1, 1)`, i%2+1, ref.ResourceId, ref.Identity.DisplayName, ref.Identity.TreeFingerprint, b); err != nil {
 				return err
 			}
@@ -174,7 +174,7 @@ func (r *rig) hold(n int) {
 }
 
 func (r *rig) secondGoesOffline() {
-	r.write(func(tx *store.Tx) error { return exec(tx, `UPDATE daemons SET online = 0 WHERE daemon_no = 2`) })
+	r.write(func(tx *store.Tx) error { return tx.Do(`UPDATE daemons SET online = 0 WHERE daemon_no = 2`) })
 }
 
 func (r *rig) report(m *pb.CopyReport) {
@@ -195,7 +195,7 @@ func (r *rig) is(n int, want Verdict) *Content {
 
 func (r *rig) read(n int, key string, at time.Time, files, bytes int64) {
 	r.write(func(tx *store.Tx) error {
-		return exec(tx, `INSERT OR REPLACE INTO archive_copies (daemon_no, resource_id, verified_key, verified_at, verified_files, verified_bytes)
+		return tx.Do(`INSERT OR REPLACE INTO archive_copies (daemon_no, resource_id, verified_key, verified_at, verified_files, verified_bytes)
 			VALUES (1, ?, ?, ?, ?, ?)`, r.ref(0, n).ResourceId, key, at, files, bytes)
 	})
 }

@@ -75,14 +75,14 @@ func selectShare(tx store.Reader, e evictedCheck) (s share, err error) {
 
 // insertFirstCheck expects the files of an eviction in the copy that it has verified.
 func insertFirstCheck(tx *store.Tx, jobNo int64, kept *pb.ResourceRef) error {
-	return exec(tx, `INSERT INTO archive_evicted_checks (job_no, daemon_no, resource_id, copy_state, missing, dismissed)
+	return tx.Do(`INSERT INTO archive_evicted_checks (job_no, daemon_no, resource_id, copy_state, missing, dismissed)
 		SELECT job_no, target_daemon_no, ?2, ?3, x'', x'' FROM archive_jobs
 		WHERE job_no = ?1 AND target_daemon_no IS NOT NULL AND NOT EXISTS (SELECT 1 FROM archive_evicted_checks WHERE job_no = ?1)`,
 		jobNo, kept.GetResourceId(), kept.GetIdentity().GetTreeFingerprint())
 }
 
 func insertShare(tx *store.Tx, key shareKey, s *share, searchFrom int64) error {
-	return exec(tx, `INSERT INTO archive_evicted_checks (job_no, daemon_no, resource_id, copy_state, search_from, share, missing, dismissed, edits)
+	return tx.Do(`INSERT INTO archive_evicted_checks (job_no, daemon_no, resource_id, copy_state, search_from, share, missing, dismissed, edits)
 		VALUES (?, ?, ?, ?, ?, nullif(?, x''), coalesce(?, x''), coalesce(?, x''), coalesce(?, x''))`,
 		key.jobNo, key.at.daemonNo, key.at.resource, key.tree, searchFrom, folder.Encode(s.files), folder.Encode(s.missing),
 		folder.Encode(s.dismissed), folder.Encode(s.edits))
@@ -90,25 +90,25 @@ func insertShare(tx *store.Tx, key shareKey, s *share, searchFrom int64) error {
 
 // deleteEvictedChecks deletes those that selectEvictedChecks reads.
 func deleteEvictedChecks(tx *store.Tx, at place) error {
-	return exec(tx, `DELETE FROM archive_evicted_checks WHERE rowid IN (SELECT k.rowid `+sqlChecks+` AND k.daemon_no = ? AND k.resource_id = ?)`,
+	return tx.Do(`DELETE FROM archive_evicted_checks WHERE rowid IN (SELECT k.rowid `+sqlChecks+` AND k.daemon_no = ? AND k.resource_id = ?)`,
 		at.daemonNo, at.resource)
 }
 
 // renewRestoredChecks is for an eviction whose missing files may be back at their source.
 func renewRestoredChecks(tx *store.Tx, jobNo int64) error {
-	return exec(tx, `UPDATE archive_evicted_checks SET copy_state = ? WHERE job_no = ? AND length(missing) > 0`, outdatedTree, jobNo)
+	return tx.Do(`UPDATE archive_evicted_checks SET copy_state = ? WHERE job_no = ? AND length(missing) > 0`, outdatedTree, jobNo)
 }
 
 // dismissEvicted accepts the loss of the evicted files that are missing from the absent copies of some content.
 func dismissEvicted(tx *store.Tx, key string) error {
-	return exec(tx, `UPDATE archive_evicted_checks SET dismissed = missing
+	return tx.Do(`UPDATE archive_evicted_checks SET dismissed = missing
 		WHERE (daemon_no, resource_id) IN (SELECT daemon_no, resource_id FROM archive_absences WHERE content = ? AND state <> 'unconfirmed')`, key)
 }
 
 // DismissReported is for a policy that stops reporting on the evictions of a key, or on all for "". The files that are missing now
 // raise no alert afterwards. The others stay expected.
 func DismissReported(tx *store.Tx, policyNo int64, key string) error {
-	return exec(tx, `UPDATE archive_evicted_checks SET dismissed = missing
+	return tx.Do(`UPDATE archive_evicted_checks SET dismissed = missing
 		WHERE job_no IN (SELECT job_no FROM archive_given_up WHERE batch_no = ? AND ? IN ('', content))`, policyNo, key)
 }
 

@@ -51,7 +51,7 @@ func placeRestored(tx *store.Tx, jobNo int64, at place) (found bool, err error) 
 // watchEviction has policies go on checking the files that a user has evicted: those that select the folder, or keep its copy.
 func watchEviction(tx *store.Tx, jobNo int64, def *pb.JobDefinition) error {
 	copyID := def.GetEviction().GetTargetCommit().GetResource().GetResourceId()
-	return exec(tx, `INSERT OR IGNORE INTO archive_given_up (batch_no, content, job_no)
+	return tx.Do(`INSERT OR IGNORE INTO archive_given_up (batch_no, content, job_no)
 		SELECT p.batch_no, ?2, ?1 FROM archive_evicted_files f CROSS JOIN daemons d USING (daemon_no)
 			CROSS JOIN archive_policies p ON d.id = unhex(p.rule ->> 'source', '-')
 		WHERE f.job_no = ?1 AND f.part = 0 AND NOT EXISTS (SELECT 1 FROM archive_given_up WHERE job_no = ?1)
@@ -62,10 +62,10 @@ func watchEviction(tx *store.Tx, jobNo int64, def *pb.JobDefinition) error {
 }
 
 func unwatchEviction(tx *store.Tx, jobNo int64) error {
-	if err := exec(tx, `DELETE FROM archive_given_up WHERE job_no = ?`, jobNo); err != nil {
+	if err := tx.Do(`DELETE FROM archive_given_up WHERE job_no = ?`, jobNo); err != nil {
 		return err
 	}
-	return exec(tx, `DELETE FROM archive_comparisons WHERE job_no = ?`, jobNo)
+	return tx.Do(`DELETE FROM archive_comparisons WHERE job_no = ?`, jobNo)
 }
 
 // selectEvictedKey reads the key by which policies check an eviction.
@@ -107,9 +107,9 @@ func EvictedBy(tx store.Reader, jobNo int64) ([]folder.File, error) {
 // StoreEvicted stores one of the EvictedParts. The first replaces what an earlier preflight of the job has stored.
 // A transfer stores the evicted files that it brings back, without a resourceID.
 func StoreEvicted(tx *store.Tx, jobNo int64, part int, daemonNo int64, resourceID string, files []folder.File) error {
-	if err := exec(tx, `DELETE FROM archive_evicted_files WHERE job_no = ? AND part >= ?`, jobNo, part); err != nil {
+	if err := tx.Do(`DELETE FROM archive_evicted_files WHERE job_no = ? AND part >= ?`, jobNo, part); err != nil {
 		return err
 	}
-	return exec(tx, `INSERT INTO archive_evicted_files (job_no, part, daemon_no, resource_id, files) VALUES (?, ?, ?, ?, ?)`,
+	return tx.Do(`INSERT INTO archive_evicted_files (job_no, part, daemon_no, resource_id, files) VALUES (?, ?, ?, ?, ?)`,
 		jobNo, part, daemonNo, resourceID, folder.Encode(files))
 }

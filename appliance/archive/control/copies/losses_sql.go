@@ -21,6 +21,6 @@ func selectRotState(tx store.Reader, p place) (listed, rotten, awaited bool, err
 // DismissIncomplete ends the alerts about the incomplete copies of content that a policy stops keeping. A folder that has shrunk has
 // another key than its absence.
 func DismissIncomplete(tx *store.Tx, key string) error {
-	return exec(tx, `DELETE FROM archive_absences AS a WHERE alert = 'missing' AND (content = ?1 OR state = 'lacking' AND EXISTS (
+	return tx.Do(`DELETE FROM archive_absences AS a WHERE alert = 'missing' AND (content = ?1 OR state = 'lacking' AND EXISTS (
 		SELECT 1 FROM daemon_resources r WHERE r.daemon_no = a.daemon_no AND r.resource_id = a.resource_id AND 'tree:' || r.tree = ?1))`, key)
 }

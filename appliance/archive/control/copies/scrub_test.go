@@ -43,7 +43,7 @@ func TestSourcesAreScrubbedBeforeTheirProofExpires(t *testing.T) {
 	ago := func(days int) time.Time { return time.Now().Add(-time.Duration(days) * day) }
 	run := func(query string, args ...any) {
 		t.Helper()
-		r.write(func(tx *store.Tx) error { return exec(tx, query, args...) })
+		r.write(func(tx *store.Tx) error { return tx.Do(query, args...) })
 	}
 	for _, no := range []int{policy, disabled} {
 		run(`INSERT INTO archive_batches (batch_no, id, operation, title, state, hours, wish, created_by, created_at)

@@ -13,7 +13,7 @@ import (
 // recordStorage makes the entries those of today, and drops what has become too old.
 func recordStorage(tx *store.Tx, daemonNo int64, entries []*pb.StorageEntry) error {
 	today := firstOf(1, tx.Now())
-	if _, err := tx.Exec(`DELETE FROM daemon_storage_days WHERE daemon_no = ? AND (day = ? OR day < ?)`, daemonNo, today,
+	if err := tx.Do(`DELETE FROM daemon_storage_days WHERE daemon_no = ? AND (day = ? OR day < ?)`, daemonNo, today,
 		firstOf(HistoryDays, tx.Now())); err != nil {
 		return err
 	}
@@ -22,7 +22,7 @@ func recordStorage(tx *store.Tx, daemonNo int64, entries []*pb.StorageEntry) err
 			continue
 		}
 		total := min(e.GetTotalBytes(), math.MaxInt64)
-		if _, err := tx.Exec(`INSERT INTO daemon_storage_days (daemon_no, day, root_id, total_bytes, free_bytes) VALUES (?, ?, ?, ?, ?)
+		if err := tx.Do(`INSERT INTO daemon_storage_days (daemon_no, day, root_id, total_bytes, free_bytes) VALUES (?, ?, ?, ?, ?)
 			ON CONFLICT DO NOTHING`, daemonNo, today, e.GetRootId(), int64(total), int64(min(e.GetFreeBytes(), total))); err != nil {
 			return err
 		}

@@ -89,13 +89,12 @@ func insertRequest(tx *store.Tx, r *Request) error {
 }
 
 func updateRequest(tx *store.Tx, r *Request) error {
-	_, err := tx.Exec(`UPDATE inventory_requests SET state = ?1, finished_at = iif(?1 = 'open', NULL, ?2), faults = ?, restarts = ?, error = ?,
+	return tx.Do(`UPDATE inventory_requests SET state = ?1, finished_at = iif(?1 = 'open', NULL, ?2), faults = ?, restarts = ?, error = ?,
 			first_query = ?, state_epoch = ?, revision = ?, entries = ?, last_index = ?, content_revision = ?, command_no = ?, page = ?,
 			snapshot_id = ?, chunks = ?, page_entries = ?, due_at = ?
 		WHERE request_no = ?`, string(r.State), tx.Now(), r.Faults, r.Restarts, archive.Column(&r.Error),
 		r.FirstQuery, store.IDOrNull(r.Epoch), int64(r.Revision), r.Entries, r.LastIndex, r.ContentRevision, r.CommandNo, r.Page,
 		store.IDOrNull(r.Snapshot), r.Chunks, r.PageEntries, r.DueAt, r.No)
-	return err
 }
 
 // stageChunk stores the chunk that the request has just accepted.
@@ -104,15 +103,13 @@ func stageChunk(tx *store.Tx, r *Request, generation int64, c *pb.InventoryChunk
 	if err != nil {
 		return err
 	}
-	_, err = tx.Exec(`INSERT INTO inventory_staging (request_no, query_no, chunk_index, daemon_no, generation, snapshot_id,
+	return tx.Do(`INSERT INTO inventory_staging (request_no, query_no, chunk_index, daemon_no, generation, snapshot_id,
 			entries, last_index, chunk) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)`, r.No, r.CommandNo, r.Chunks-1, r.Daemon.No,
 		generation, r.Snapshot, entriesOf(c), r.LastIndex, chunk)
-	return err
 }
 
 func dropStaged(tx *store.Tx, requestNo int64) error {
-	_, err := tx.Exec(`DELETE FROM inventory_staging WHERE request_no = ?`, requestNo)
-	return err
+	return tx.Do(`DELETE FROM inventory_staging WHERE request_no = ?`, requestNo)
 }
 
 func queryChunk(tx store.Reader, where string, args ...any) (*pb.InventoryChunk, bool, error) {
@@ -160,7 +157,7 @@ func pruneLooks(tx *store.Tx, before int64, limit int) (int64, error) {
 	const old = `(SELECT request_no FROM inventory_requests WHERE scope = ?1 AND state <> 'open' AND created_at < ?2
 		ORDER BY request_no LIMIT ?3)`
 	scope := int32(pb.InventoryScope_INVENTORY_SCOPE_STORAGE)
-	if _, err := tx.Exec(`DELETE FROM daemon_commands WHERE job_no IS NULL AND state = 'closed' AND command_no IN
+	if err := tx.Do(`DELETE FROM daemon_commands WHERE job_no IS NULL AND state = 'closed' AND command_no IN
 		(SELECT command_no FROM inventory_requests WHERE request_no IN `+old+`)`, scope, before, limit); err != nil {
 		return 0, err
 	}
@@ -171,7 +168,7 @@ func pruneLooks(tx *store.Tx, before int64, limit int) (int64, error) {
 // forgetDaemon deletes everything of the daemon.
 func forgetDaemon(tx *store.Tx, daemonNo int64) error {
 	for _, table := range []string{"content_trees", "inventory_requests", "daemon_views", "daemon_resources", "daemon_storage", "daemon_storage_days"} {
-		if _, err := tx.Exec(`DELETE FROM `+table+` WHERE daemon_no = ?`, daemonNo); err != nil {
+		if err := tx.Do(`DELETE FROM `+table+` WHERE daemon_no = ?`, daemonNo); err != nil {
 			return err
 		}
 	}

@@ -29,12 +29,11 @@ func selectLeftOut(tx store.Reader, daemonNo int64) (u *pb.Unhashed, err error) 
 }
 
 func putView(tx *store.Tx, v View, leftOut *pb.Unhashed) error {
-	_, err := tx.Exec(`INSERT INTO daemon_views (daemon_no, scope, state_epoch, revision, request_no, entries, committed_at, unhashed)
+	return tx.Do(`INSERT INTO daemon_views (daemon_no, scope, state_epoch, revision, request_no, entries, committed_at, unhashed)
 		VALUES (?, ?, ?, ?, ?, ?, ?, ?)
 		ON CONFLICT DO UPDATE SET state_epoch = excluded.state_epoch, revision = excluded.revision,
 			request_no = excluded.request_no, entries = excluded.entries, committed_at = excluded.committed_at, unhashed = excluded.unhashed`,
 		v.DaemonNo, int32(v.Scope), v.Epoch, int64(v.Revision), v.RequestNo, v.Entries, v.CommittedAt, archive.Column(&leftOut))
-	return err
 }
 
 const resourceSelect = `SELECT r.resource_no, r.daemon_no, d.id, r.summary, r.revision, r.first_query, r.absent, r.seen_at
@@ -94,7 +93,7 @@ func likeText(s string) string {
 // resource for gone.
 func putResource(tx *store.Tx, v *Resource) error {
 	ref := v.Summary.GetResource()
-	_, err := tx.Exec(`INSERT INTO daemon_resources (daemon_no, resource_id, name, infohash_v1, infohash_v2, tree, summary, revision,
+	return tx.Do(`INSERT INTO daemon_resources (daemon_no, resource_id, name, infohash_v1, infohash_v2, tree, summary, revision,
 			first_query, seen_at, changed_query) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?9)
 		ON CONFLICT (daemon_no, resource_id) DO UPDATE SET name = excluded.name, infohash_v1 = excluded.infohash_v1,
 			infohash_v2 = excluded.infohash_v2, tree = excluded.tree, summary = excluded.summary, revision = excluded.revision,
@@ -103,7 +102,6 @@ func putResource(tx *store.Tx, v *Resource) error {
 		WHERE excluded.first_query >= first_query`,
 		v.DaemonNo, ref.GetResourceId(), NameOf(v.Summary), ref.GetIdentity().GetInfohashV1(),
 		ref.GetIdentity().GetInfohashV2(), ref.GetIdentity().GetTreeFingerprint(), archive.Column(&v.Summary), int64(v.Revision), v.FirstQuery, v.SeenAt)
-	return err
 }
 
 // markAbsent marks the daemon's resources that no request with the query as its first, or a later one, saw, and returns them.
@@ -127,7 +125,7 @@ func markAbsentOnes(tx *store.Tx, daemonNo, firstQuery int64, ids []string) (mar
 		}
 		if unseen && !absent {
 			first = append(first, id)
-			_, err = tx.Exec(`UPDATE daemon_resources SET absent = 1 WHERE resource_no = ?`, no)
+			err = tx.Do(`UPDATE daemon_resources SET absent = 1 WHERE resource_no = ?`, no)
 		}
 		if err != nil {
 			return nil, nil, err
@@ -151,8 +149,7 @@ func selectTree(tx store.Reader, daemonNo int64, resourceID string) (Tree, bool,
 // MarkTreeOutdated has the tree of a resource fetched again for the next comparison. It stays readable, because a preview may have
 // just fetched it.
 func MarkTreeOutdated(tx *store.Tx, daemonNo int64, resourceID string) error {
-	_, err := tx.Exec(`UPDATE content_trees SET outdated = 1 WHERE daemon_no = ? AND resource_id = ?`, daemonNo, resourceID)
-	return err
+	return tx.Do(`UPDATE content_trees SET outdated = 1 WHERE daemon_no = ? AND resource_id = ?`, daemonNo, resourceID)
 }
 
 // putTree replaces the tree of a resource; former is the request whose chunks nobody needs any more, 0 for
@@ -162,7 +159,7 @@ func putTree(tx *store.Tx, t *Tree) (former int64, err error) {
 		t.ResourceID).Scan(&former)); err != nil {
 		return 0, err
 	}
-	_, err = tx.Exec(`INSERT INTO content_trees (daemon_no, resource_id, content_revision, header, files, state_epoch, revision,
+	err = tx.Do(`INSERT INTO content_trees (daemon_no, resource_id, content_revision, header, files, state_epoch, revision,
 			request_no, fetched_at) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)
 		ON CONFLICT (daemon_no, resource_id) DO UPDATE SET content_revision = excluded.content_revision, header = excluded.header,
 			files = excluded.files, state_epoch = excluded.state_epoch, revision = excluded.revision,
@@ -196,12 +193,12 @@ func replaceStorage(tx *store.Tx, daemonNo int64, entries []*pb.StorageEntry) er
 	if err != nil {
 		return err
 	}
-	if _, err := tx.Exec(`DELETE FROM daemon_storage WHERE daemon_no = ?`, daemonNo); err != nil {
+	if err := tx.Do(`DELETE FROM daemon_storage WHERE daemon_no = ?`, daemonNo); err != nil {
 		return err
 	}
 	for _, e := range entries {
 		e = withKnownTraits(e, before)
-		if _, err := tx.Exec(`INSERT INTO daemon_storage (daemon_no, root_id, entry, seen_at) VALUES (?, ?, ?, ?)
+		if err := tx.Do(`INSERT INTO daemon_storage (daemon_no, root_id, entry, seen_at) VALUES (?, ?, ?, ?)
 			ON CONFLICT DO UPDATE SET entry = excluded.entry`, daemonNo, e.GetRootId(), archive.Column(&e), tx.Now()); err != nil {
 			return err
 		}
@@ -232,14 +229,14 @@ func pruneAbsent(tx *store.Tx, limit int) (int64, error) {
 			return gone, err
 		}
 		if tree != 0 {
-			if _, err := tx.Exec(`DELETE FROM content_trees WHERE request_no = ?`, tree); err != nil {
+			if err := tx.Do(`DELETE FROM content_trees WHERE request_no = ?`, tree); err != nil {
 				return gone, err
 			}
-			if _, err := tx.Exec(`DELETE FROM inventory_requests WHERE request_no = ?`, tree); err != nil {
+			if err := tx.Do(`DELETE FROM inventory_requests WHERE request_no = ?`, tree); err != nil {
 				return gone, err
 			}
 		}
-		if _, err := tx.Exec(`DELETE FROM daemon_resources WHERE resource_no = ?`, no); err != nil {
+		if err := tx.Do(`DELETE FROM daemon_resources WHERE resource_no = ?`, no); err != nil {
 			return gone, err
 		}
 		gone++

@@ -14,24 +14,21 @@ type row struct {
 }
 
 func insert(tx *store.Tx, r row, hash []byte, expires time.Time) error {
-	_, err := tx.Exec(`INSERT INTO daemon_invitations (id, code_hash, name, made_by, expires_at) VALUES (?, ?, ?, ?, ?)`,
+	return tx.Do(`INSERT INTO daemon_invitations (id, code_hash, name, made_by, expires_at) VALUES (?, ?, ?, ?, ?)`,
 		r.id, hash, r.name, r.madeBy, expires)
-	return err
 }
 
 // deleteReplaced removes the invitations of the name, and those that have expired. A redeemed one stays until its daemon has
 // registered, which may be days later: it shows that the daemon was meant to come to this server.
 func deleteReplaced(tx *store.Tx, name string) error {
-	_, err := tx.Exec(`DELETE FROM daemon_invitations WHERE name <> '' AND name = ? COLLATE NOCASE
+	return tx.Do(`DELETE FROM daemon_invitations WHERE name <> '' AND name = ? COLLATE NOCASE
 		OR expires_at <= ? AND (daemon_id IS NULL OR daemon_id IN (SELECT id FROM daemons))`, name, tx.Now())
-	return err
 }
 
 // EndLinksOf removes the invitations of a user and their keys, so that none works again when the user is enabled again.
 func EndLinksOf(tx *store.Tx, person uuid.UUID, personNo int64) error {
-	_, err := tx.Exec(`DELETE FROM daemon_invitations WHERE made_by = ? OR unhex(made_by, '-') IN (SELECT id FROM api_keys WHERE person_no = ?)`,
+	return tx.Do(`DELETE FROM daemon_invitations WHERE made_by = ? OR unhex(made_by, '-') IN (SELECT id FROM api_keys WHERE person_no = ?)`,
 		person.String(), personNo)
-	return err
 }
 
 // isOpen is true for an invitation that the daemon ?3 may redeem at the time ?2.
@@ -68,6 +65,5 @@ func selectNames(tx store.Reader, self uuid.UUID) ([]string, error) {
 }
 
 func claim(tx *store.Tx, id uuid.UUID, m Machine) error {
-	_, err := tx.Exec(`UPDATE daemon_invitations SET daemon_id = ?, name = ? WHERE id = ?`, m.ID, m.Name, id)
-	return err
+	return tx.Do(`UPDATE daemon_invitations SET daemon_id = ?, name = ? WHERE id = ?`, m.ID, m.Name, id)
 }

@@ -13,13 +13,11 @@ const SQLOnHold = `(` + jobsql.Open + ` AND NOT ` + jobsql.Manual + ` AND held_a
 	AND (committed = 0 OR retain_until <= held_at) IS TRUE)`
 
 func holdJobs(tx *store.Tx) error {
-	_, err := tx.Exec(`UPDATE archive_jobs SET held_at = ? WHERE `+jobsql.Open+` AND `+jobsql.Evict, tx.Now())
-	return err
+	return tx.Do(`UPDATE archive_jobs SET held_at = ? WHERE `+jobsql.Open+` AND `+jobsql.Evict, tx.Now())
 }
 
 func releaseJob(tx *store.Tx, no int64) error {
-	_, err := tx.Exec(`UPDATE archive_jobs SET held_at = NULL WHERE job_no = ?`, no)
-	return err
+	return tx.Do(`UPDATE archive_jobs SET held_at = NULL WHERE job_no = ?`, no)
 }
 
 func jobOnHold(tx store.Reader, no int64) (on bool, err error) {

@@ -133,19 +133,17 @@ func insertJob(tx *store.Tx, j *Job) error {
 }
 
 func putDefinition(tx *store.Tx, j *Job) error {
-	_, err := tx.Exec(`UPDATE archive_jobs SET definition = ?, definition_sha256 = ? WHERE job_no = ?`, archive.Column(&j.Definition), j.Digest, j.No)
-	return err
+	return tx.Do(`UPDATE archive_jobs SET definition = ?, definition_sha256 = ? WHERE job_no = ?`, archive.Column(&j.Definition), j.Digest, j.No)
 }
 
 // putRetryAt changes nothing else, so it also works for a job that cannot be read.
 func putRetryAt(tx *store.Tx, jobNo int64, at time.Time) error {
-	_, err := tx.Exec(`UPDATE archive_jobs SET retry_at = ? WHERE job_no = ?`, at, jobNo)
-	return err
+	return tx.Do(`UPDATE archive_jobs SET retry_at = ? WHERE job_no = ?`, at, jobNo)
 }
 
 // updateJob leaves out the request and the definition, which never change.
 func updateJob(tx *store.Tx, j *Job) error {
-	_, err := tx.Exec(`UPDATE archive_jobs SET source_daemon_no = ?, target_daemon_no = ?, route_no = ?, title = ?,
+	return tx.Do(`UPDATE archive_jobs SET source_daemon_no = ?, target_daemon_no = ?, route_no = ?, title = ?,
 			placeholder = ?, definition_sha256 = ?, state = ?, kept_state = ?, wait_reason = ?, wait_detail = ?,
 			retry_at = ?, outcome = ?, error = ?, revision = ?, last_sequence = ?, plan_position = ?, step_attempt = ?,
 			step_failures = ?, step_allowance = ?, committed = ?, undone = ?, progress = ?, overall_permille = ?, moved_at = ?,
@@ -155,7 +153,6 @@ func updateJob(tx *store.Tx, j *Job) error {
 		int32(j.Outcome), archive.Column(&j.Error), j.Revision, j.Sequence, j.Position, j.Attempt, j.Failures, j.Allowance,
 		j.Committed, j.Undone, archive.Column(&j.Progress), j.Permille, j.MovedAt, j.RetainUntil, int(j.Restore), j.ByPerson, j.StartedAt,
 		j.EndedAt, int(j.Intent), store.OrNull(j.EvictNo), j.No)
-	return err
 }
 
 const participantColumns = `job_no, daemon_no, role, revision, sequence, confirmed_revision, confirmed_sequence, state,
@@ -176,7 +173,7 @@ func selectParticipants(tx store.Reader, jobNo int64) ([]Participant, error) {
 }
 
 func insertParticipant(tx *store.Tx, p *Participant) error {
-	if _, err := tx.Exec(`INSERT INTO archive_participants (job_no, daemon_no, role) VALUES (?, ?, ?)`, p.JobNo, p.DaemonNo,
+	if err := tx.Do(`INSERT INTO archive_participants (job_no, daemon_no, role) VALUES (?, ?, ?)`, p.JobNo, p.DaemonNo,
 		int32(p.Role)); err != nil {
 		return err
 	}
@@ -184,13 +181,12 @@ func insertParticipant(tx *store.Tx, p *Participant) error {
 }
 
 func updateParticipant(tx *store.Tx, p *Participant) error {
-	_, err := tx.Exec(`UPDATE archive_participants SET revision = ?, sequence = ?, confirmed_revision = ?,
+	return tx.Do(`UPDATE archive_participants SET revision = ?, sequence = ?, confirmed_revision = ?,
 			confirmed_sequence = ?, state = ?, committed = ?, commit_evidence_sha256 = ?, assigned = ?, wound_down = ?, closed = ?, absent = ?, expecting = ?, resuming = ?,
 			decided_generation = ?, reported = ?, reported_at = ?, state_epoch = ?
 		WHERE job_no = ? AND daemon_no = ? AND role = ?`, p.Revision, p.Sequence, p.ConfirmedRevision, p.ConfirmedSequence,
 		int32(p.State), p.Committed, p.CommitDigest, p.Assigned, p.WoundDown, p.Closed, p.Absent, p.Expecting, p.Resuming, p.Decided, archive.Column(&p.Reported),
 		p.ReportedAt, store.IDOrNull(p.Epoch), p.JobNo, p.DaemonNo, int32(p.Role))
-	return err
 }
 
 // jobActiveAt is the condition of a job that control believes active at a daemon.
@@ -244,10 +240,9 @@ func jobsDue(tx store.Reader, at time.Time, limit int) ([]int64, error) {
 // boundRetries brings retry_at of every job that has not ended, and does not wait for the end of a retention, forward to
 // latest when it lies after it.
 func boundRetries(tx *store.Tx, latest time.Time) error {
-	_, err := tx.Exec(`UPDATE archive_jobs SET retry_at = ?
+	return tx.Do(`UPDATE archive_jobs SET retry_at = ?
 		WHERE `+jobsql.Open+` AND retry_at > ? AND NOT (`+jobsql.Waiting+` AND `+jobsql.ForRetention+`)`,
 		latest, latest)
-	return err
 }
 
 // nextRetryAt returns the earliest retry_at; zero when there is none.

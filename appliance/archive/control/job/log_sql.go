@@ -73,19 +73,17 @@ func selectEvents(tx store.Reader, jobNo int64, kind pb.JobEventKind) ([]Stored,
 }
 
 func insertEvent(tx *store.Tx, p *Participant, commandNo int64, m *pb.JobEvent) error {
-	_, err := tx.Exec(`INSERT INTO archive_events (job_no, sequence, event_id, daemon_no, command_no, kind, message, received_at)
+	return tx.Do(`INSERT INTO archive_events (job_no, sequence, event_id, daemon_no, command_no, kind, message, received_at)
 		VALUES (?, ?, ?, ?, ?, ?, ?, ?)`, p.JobNo, int64(m.GetSequence()), idOf(m.GetEventId()), p.DaemonNo, commandNo, int32(m.GetKind()),
 		archive.Column(&m), tx.Now())
-	return err
 }
 
 // trimEvents removes PROGRESS, STALLED and RESUMED rows of the daemon in the job beyond the newest keep of them.
 // The kinds are those of progress: they prove nothing.
 func trimEvents(tx *store.Tx, jobNo, daemonNo int64, keep int) error {
-	_, err := tx.Exec(`DELETE FROM archive_events WHERE job_no = ?1 AND daemon_no = ?2 AND kind IN (20, 21, 22)
+	return tx.Do(`DELETE FROM archive_events WHERE job_no = ?1 AND daemon_no = ?2 AND kind IN (20, 21, 22)
 		AND sequence <= coalesce((SELECT sequence FROM archive_events WHERE job_no = ?1 AND daemon_no = ?2
 			AND kind IN (20, 21, 22) ORDER BY sequence DESC LIMIT 1 OFFSET ?3), 0)`, jobNo, daemonNo, keep)
-	return err
 }
 
 func selectAsides(tx store.Reader, jobNo, daemonNo int64) ([]Aside, error) {
@@ -102,14 +100,12 @@ func anyAside(tx store.Reader, jobNo int64) (some bool, err error) {
 }
 
 func insertAside(tx *store.Tx, jobNo int64, link archive.Link, m *pb.JobEvent) error {
-	_, err := tx.Exec(`INSERT INTO archive_events_aside (job_no, daemon_no, generation, sequence, message)
+	return tx.Do(`INSERT INTO archive_events_aside (job_no, daemon_no, generation, sequence, message)
 		VALUES (?, ?, ?, ?, ?)`, jobNo, link.Daemon.No, link.Generation, int64(m.GetSequence()), archive.Column(&m))
-	return err
 }
 
 func dropAsides(tx *store.Tx, jobNo, daemonNo int64) error {
-	_, err := tx.Exec(`DELETE FROM archive_events_aside WHERE job_no = ? AND daemon_no = ?`, jobNo, daemonNo)
-	return err
+	return tx.Do(`DELETE FROM archive_events_aside WHERE job_no = ? AND daemon_no = ?`, jobNo, daemonNo)
 }
 
 // selectProofs has the steps that are completed.
@@ -125,11 +121,10 @@ func selectProofs(tx store.Reader, jobNo int64) (map[pb.JobStep]Proof, error) {
 }
 
 func putProof(tx *store.Tx, jobNo int64, step pb.JobStep, p *Proof) error {
-	_, err := tx.Exec(`INSERT INTO archive_evidence (job_no, step, command_no, sha256, evidence, stored_at) VALUES (?, ?, ?, ?, ?, ?)
+	return tx.Do(`INSERT INTO archive_evidence (job_no, step, command_no, sha256, evidence, stored_at) VALUES (?, ?, ?, ?, ?, ?)
 		ON CONFLICT (job_no, step) DO UPDATE SET command_no = excluded.command_no, sha256 = excluded.sha256,
 			evidence = excluded.evidence, stored_at = excluded.stored_at`, jobNo, int32(step), p.CommandNo, p.SHA256,
 		archive.Column(&p.Message), p.At)
-	return err
 }
 
 const previewColumns = `preview_no, id, request, state, draft, coalesce(job_no, 0)`
@@ -149,8 +144,7 @@ func previewOfJob(tx store.Reader, jobNo int64) (Preview, bool, error) {
 }
 
 func takePreview(tx *store.Tx, previewNo, jobNo int64) error {
-	_, err := tx.Exec(`UPDATE archive_previews SET job_no = ? WHERE preview_no = ?`, jobNo, previewNo)
-	return err
+	return tx.Do(`UPDATE archive_previews SET job_no = ? WHERE preview_no = ?`, jobNo, previewNo)
 }
 
 // selectHolder returns the job that holds the name now; 0 when nobody does.
@@ -170,23 +164,21 @@ func selectReservations(tx store.Reader, jobNo int64) ([]Reservation, error) {
 
 // insertReservation takes the name; Conflict when another job holds it.
 func insertReservation(tx *store.Tx, v Reservation) error {
-	_, err := tx.Exec(`INSERT INTO archive_reservations (job_no, daemon_no, kind, name) VALUES (?, ?, ?, ?)`, v.JobNo,
+	return tx.Do(`INSERT INTO archive_reservations (job_no, daemon_no, kind, name) VALUES (?, ?, ?, ?)`, v.JobNo,
 		v.DaemonNo, v.Kind, v.Name)
-	return err
 }
 
 // deleteReservation gives up one name of the job.
 func deleteReservation(tx *store.Tx, v Reservation) error {
-	_, err := tx.Exec(`UPDATE archive_reservations SET released_at = ? WHERE job_no = ? AND daemon_no = ? AND kind = ?
+	return tx.Do(`UPDATE archive_reservations SET released_at = ? WHERE job_no = ? AND daemon_no = ? AND kind = ?
 		AND name = ? AND released_at IS NULL`, tx.Now(), v.JobNo, v.DaemonNo, v.Kind, v.Name)
-	return err
 }
 
 // releaseReservations frees all names of the job, and returns those that it has borrowed to their lenders.
 func releaseReservations(tx *store.Tx, jobNo int64) error {
 	lent, err := selectLent(tx, jobNo)
 	if err == nil {
-		_, err = tx.Exec(`UPDATE archive_reservations SET released_at = ? WHERE job_no = ? AND released_at IS NULL`, tx.Now(), jobNo)
+		err = tx.Do(`UPDATE archive_reservations SET released_at = ? WHERE job_no = ? AND released_at IS NULL`, tx.Now(), jobNo)
 	}
 	for _, v := range lent {
 		if err == nil {

@@ -26,7 +26,7 @@ func selectRefreshesSince(tx store.Reader, first *Job, resourceID string) ([]uui
 
 func setUndoJob(tx *store.Tx, refreshes []uuid.UUID, undoNo int64) error {
 	for _, id := range refreshes {
-		if _, err := tx.Exec(`UPDATE archive_jobs SET undo_job_no = ? WHERE id = ?`, undoNo, id); err != nil {
+		if err := tx.Do(`UPDATE archive_jobs SET undo_job_no = ? WHERE id = ?`, undoNo, id); err != nil {
 			return err
 		}
 	}

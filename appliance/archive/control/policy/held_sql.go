@@ -9,16 +9,15 @@ import (
 
 // markRestored also forgets earlier approvals: those evictions may have run, and been taken back, since the backup.
 func markRestored(tx *store.Tx) error {
-	if _, err := tx.Exec(`DELETE FROM archive_held_evictions WHERE state = 'approved'`); err != nil {
+	if err := tx.Do(`DELETE FROM archive_held_evictions WHERE state = 'approved'`); err != nil {
 		return err
 	}
-	_, err := tx.Exec(`UPDATE archive_policies SET restored_at = ? WHERE enabled AND rule ->> 'give_up' IS NOT NULL`, tx.Now())
-	return err
+	return tx.Do(`UPDATE archive_policies SET restored_at = ? WHERE enabled AND rule ->> 'give_up' IS NOT NULL`, tx.Now())
 }
 
 func clearRestored(tx *store.Tx, policies []int64) error {
 	for _, no := range policies {
-		if _, err := tx.Exec(`UPDATE archive_policies SET restored_at = NULL WHERE batch_no = ?`, no); err != nil {
+		if err := tx.Do(`UPDATE archive_policies SET restored_at = NULL WHERE batch_no = ?`, no); err != nil {
 			return err
 		}
 	}
@@ -44,7 +43,7 @@ func selectHeldStates(tx store.Reader, key string) (map[heldKey]string, error) {
 // insertHeld passes over a policy that was removed meanwhile.
 func insertHeld(tx *store.Tx, due []dueEviction) error {
 	for _, e := range due {
-		if _, err := tx.Exec(`INSERT INTO archive_held_evictions (id, batch_no, content, name, state, changed_at)
+		if err := tx.Do(`INSERT INTO archive_held_evictions (id, batch_no, content, name, state, changed_at)
 			SELECT ?, batch_no, ?, ?, 'held', ? FROM archive_policies WHERE batch_no = ?
 			ON CONFLICT (content, batch_no) DO UPDATE SET state = 'held', changed_at = excluded.changed_at`,
 			uuid.New(), e.content, e.name, tx.Now(), e.policyNo); err != nil {

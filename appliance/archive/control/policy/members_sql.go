@@ -24,13 +24,13 @@ func selectMembers(tx store.Reader, key string) (map[heldKey]member, error) {
 func putMember(tx *store.Tx, policyNo int64, m memberChange) (err error) {
 	switch {
 	case m.resourceID == "":
-		_, err = tx.Exec(`DELETE FROM archive_policy_content WHERE content = ? AND batch_no = ?`, m.key, policyNo)
+		err = tx.Do(`DELETE FROM archive_policy_content WHERE content = ? AND batch_no = ?`, m.key, policyNo)
 	case m.missingAt.IsZero(), m.inherited:
-		_, err = tx.Exec(`INSERT OR REPLACE INTO archive_policy_content (batch_no, content, resource_id, missing_at, dropped, fate, behind_at)
+		err = tx.Do(`INSERT OR REPLACE INTO archive_policy_content (batch_no, content, resource_id, missing_at, dropped, fate, behind_at)
 			VALUES (?, ?, ?, ?, ?, ?, ?)`,
 			policyNo, m.key, m.resourceID, m.missingAt, m.dropped, string(m.fate), m.behindAt)
 	default:
-		_, err = tx.Exec(`UPDATE archive_policy_content SET missing_at = ?1, dropped = ?2, fate = ?3
+		err = tx.Do(`UPDATE archive_policy_content SET missing_at = ?1, dropped = ?2, fate = ?3
 			WHERE content = ?4 AND batch_no = ?5 `,
 			m.missingAt, m.dropped, string(m.fate), m.key, policyNo)
 	}
@@ -38,8 +38,7 @@ func putMember(tx *store.Tx, policyNo int64, m memberChange) (err error) {
 }
 
 func deleteMembers(tx *store.Tx, policyNo int64) error {
-	_, err := tx.Exec(`DELETE FROM archive_policy_content WHERE batch_no = ?`, policyNo)
-	return err
+	return tx.Do(`DELETE FROM archive_policy_content WHERE batch_no = ?`, policyNo)
 }
 
 // selectBacklog counts the members that have waited for a copy since before a time. busy: a job of the policy has completed since.

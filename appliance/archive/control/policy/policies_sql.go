@@ -28,22 +28,19 @@ func anyEnabled(tx store.Reader) (found bool, err error) {
 }
 
 func putPolicy(tx *store.Tx, p *Policy) error {
-	_, err := tx.Exec(`INSERT INTO archive_policies (batch_no, name, rule, revision, enabled, unmet, unmet_why, unmet_since, updated_at, interrupted_at)
+	return tx.Do(`INSERT INTO archive_policies (batch_no, name, rule, revision, enabled, unmet, unmet_why, unmet_since, updated_at, interrupted_at)
 		VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10) ON CONFLICT (batch_no) DO UPDATE SET rule = ?3, revision = ?4, enabled = ?5, unmet = ?6,
 		unmet_why = ?7, unmet_since = ?8, updated_at = ?9, interrupted_at = ?10`,
 		p.No, p.Name, store.JSON(p.Rule), p.Revision, p.Enabled, p.Unmet, p.UnmetWhy, p.UnmetSince, p.UpdatedAt, p.InterruptedAt)
-	return err
 }
 
 func deletePolicy(tx *store.Tx, no int64) error {
-	_, err := tx.Exec(`DELETE FROM archive_policies WHERE batch_no = ?`, no)
-	return err
+	return tx.Do(`DELETE FROM archive_policies WHERE batch_no = ?`, no)
 }
 
 // forgive has the items that have ended so far hold nothing back.
 func forgive(tx *store.Tx, no int64) error {
-	_, err := tx.Exec(`UPDATE archive_policies SET forgiven_at = ? WHERE batch_no = ?`, tx.Now(), no)
-	return err
+	return tx.Do(`UPDATE archive_policies SET forgiven_at = ? WHERE batch_no = ?`, tx.Now(), no)
 }
 
 // ofContent narrows a statement to one piece of content, unless the key is empty.
@@ -143,8 +140,7 @@ func selectGivenUp(tx store.Reader, key string) (map[string][]givenUp, error) {
 }
 
 func insertGivenUp(tx *store.Tx, policyNo int64, key string, jobNo int64) error {
-	_, err := tx.Exec(`INSERT INTO archive_given_up (batch_no, content, job_no) VALUES (?, ?, ?)`, policyNo, key, jobNo)
-	return err
+	return tx.Do(`INSERT INTO archive_given_up (batch_no, content, job_no) VALUES (?, ?, ?)`, policyNo, key, jobNo)
 }
 
 // selectEviction finds no key for a job that no policy has made.
@@ -160,8 +156,7 @@ func selectEviction(tx store.Reader, jobNo int64) (e eviction, err error) {
 }
 
 func deleteGivenUp(tx *store.Tx, policyNo int64, key string) error {
-	_, err := tx.Exec(`DELETE FROM archive_given_up WHERE content = ? AND batch_no = ?`, key, policyNo)
-	return err
+	return tx.Do(`DELETE FROM archive_given_up WHERE content = ? AND batch_no = ?`, key, policyNo)
 }
 
 // selectOpenJobs reads the identities and the resources that jobs have reserved. Of two jobs on one, the one at work counts.

@@ -27,7 +27,7 @@ func selectShortfalls(tx store.Reader) (map[int64]map[string]Shortfall, error) {
 
 func updateShortfalls(tx *store.Tx, policyNo int64, changed []Shortfall, gone []string) error {
 	for _, x := range changed {
-		_, err := tx.Exec(`INSERT OR REPLACE INTO archive_policy_shortfalls (batch_no, name, verdict, kind, why, since, source_no, target_no, job_no,
+		err := tx.Do(`INSERT OR REPLACE INTO archive_policy_shortfalls (batch_no, name, verdict, kind, why, since, source_no, target_no, job_no,
 			is_backup) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
 			policyNo, x.Name, string(x.Verdict), string(x.Kind), x.Why, x.Since, x.SourceNo, x.TargetNo, x.jobNo, x.IsBackup)
 		if err != nil {
@@ -35,7 +35,7 @@ func updateShortfalls(tx *store.Tx, policyNo int64, changed []Shortfall, gone []
 		}
 	}
 	for _, name := range gone {
-		if _, err := tx.Exec(`DELETE FROM archive_policy_shortfalls WHERE batch_no = ? AND name = ?`, policyNo, name); err != nil {
+		if err := tx.Do(`DELETE FROM archive_policy_shortfalls WHERE batch_no = ? AND name = ?`, policyNo, name); err != nil {
 			return err
 		}
 	}

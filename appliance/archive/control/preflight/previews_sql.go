@@ -155,11 +155,10 @@ func insertPreview(tx *store.Tx, p *Preview) error {
 }
 
 func updatePreview(tx *store.Tx, p *Preview) error {
-	_, err := tx.Exec(`UPDATE archive_previews SET request = ?, state = ?, source_content_revision = ?, target_content_revision = ?,
+	return tx.Do(`UPDATE archive_previews SET request = ?, state = ?, source_content_revision = ?, target_content_revision = ?,
 		draft = ?, summary = ?, warnings = ?, error = ?, finished_at = ?, plan_sha256 = ? WHERE preview_no = ?`, store.JSON(p.Request), string(p.State),
 		store.OrNull(p.SourceRev), store.OrNull(p.TargetRev), archive.Column(&p.Draft), store.JSON(storedSummary{p.Summary, p.WarningCodes}),
 		store.JSON(append([]string{}, p.Warnings...)), archive.Column(&p.Error), p.FinishedAt, p.PlanSHA256, p.No)
-	return err
 }
 
 var sqlInsertFiles = store.NewInsert("archive_preview_files", "preview_no, file_index, path, action, method, logical_bytes, warning, kind, change", 1, "")
@@ -171,8 +170,7 @@ func insertFiles(tx *store.Tx, previewNo int64, files []PlannedFile) error {
 }
 
 func dropFiles(tx *store.Tx, previewNo int64) error {
-	_, err := tx.Exec(`DELETE FROM archive_preview_files WHERE preview_no = ?`, previewNo)
-	return err
+	return tx.Do(`DELETE FROM archive_preview_files WHERE preview_no = ?`, previewNo)
 }
 
 // prunePreviews deletes up to limit finished previews that were made before the time and that no job or held refresh names.

@@ -59,9 +59,8 @@ func SelectOwner(tx store.Reader, daemonNo int64) (o Owner, err error) {
 
 // markGenerationUsed notes that the daemon has used the generation.
 func markGenerationUsed(tx *store.Tx, daemonNo, generation int64) error {
-	_, err := tx.Exec(`UPDATE daemons SET generation_used = ? WHERE daemon_no = ? AND generation_used < ?`, generation, daemonNo,
+	return tx.Do(`UPDATE daemons SET generation_used = ? WHERE daemon_no = ? AND generation_used < ?`, generation, daemonNo,
 		generation)
-	return err
 }
 
 // putDaemon writes every field of a registration, the capabilities included. A new daemon gets its number.
@@ -88,13 +87,12 @@ func setCapabilities(tx *store.Tx, d *Daemon) error {
 	if err != nil {
 		return err
 	}
-	if _, err := tx.Exec(`DELETE FROM daemon_capabilities WHERE daemon_no = ?1
+	if err := tx.Do(`DELETE FROM daemon_capabilities WHERE daemon_no = ?1
 		AND name NOT IN (SELECT value FROM json_each(?2))`, d.No, names); err != nil {
 		return err
 	}
-	_, err = tx.Exec(`INSERT INTO daemon_capabilities (daemon_no, name) SELECT ?1, value FROM json_each(?2) WHERE true
+	return tx.Do(`INSERT INTO daemon_capabilities (daemon_no, name) SELECT ?1, value FROM json_each(?2) WHERE true
 		ON CONFLICT DO NOTHING`, d.No, names)
-	return err
 }
 
 // SetOffline releases the generation; done is false when it is not the current one or was released before.
@@ -142,12 +140,11 @@ func forgetDaemon(tx *store.Tx, daemonNo int64) error {
 		`UPDATE daemon_commands SET state = 'closed', closed_at = ?2 WHERE daemon_no = ?1 AND state IN ('pending', 'sent', 'parked')`,
 		`UPDATE archive_alerts SET cleared_at = ?2 WHERE daemon_no = ?1 AND cleared_at IS NULL`,
 	} {
-		if _, err := tx.Exec(query, daemonNo, tx.Now()); err != nil {
+		if err := tx.Do(query, daemonNo, tx.Now()); err != nil {
 			return err
 		}
 	}
-	_, err := tx.Exec(`DELETE FROM daemon_capabilities WHERE daemon_no = ?`, daemonNo)
-	return err
+	return tx.Do(`DELETE FROM daemon_capabilities WHERE daemon_no = ?`, daemonNo)
 }
 
 // InsertAlert opens an alert, or counts an open one of the same kind and subject up. 0 is no daemon, no job.
@@ -158,9 +155,8 @@ func InsertAlert(tx *store.Tx, kind archive.AlertKind, daemonNo, jobNo int64, de
 	if err != nil || res.RowsAffected() > 0 {
 		return err
 	}
-	_, err = tx.Exec(`INSERT INTO archive_alerts (daemon_no, job_no, kind, detail, raised_at, last_at) VALUES (?,?,?,?,?,?)`,
+	return tx.Do(`INSERT INTO archive_alerts (daemon_no, job_no, kind, detail, raised_at, last_at) VALUES (?,?,?,?,?,?)`,
 		store.OrNull(daemonNo), store.OrNull(jobNo), string(kind), detail, tx.Now(), tx.Now())
-	return err
 }
 
 // clearAlertOfKind closes the open alert of the kind and subject; cleared is false when there is none.

@@ -52,7 +52,7 @@ func setDiskAway(tx *store.Tx, daemonNo int64, away bool) (was bool, err error) 
 	case away:
 		err = store.SetMetaNumber(tx, key, tx.Now().UnixMicro())
 	default:
-		_, err = tx.Exec(`DELETE FROM meta WHERE key = ?`, key)
+		err = tx.Do(`DELETE FROM meta WHERE key = ?`, key)
 	}
 	return was, err
 }

@@ -63,9 +63,8 @@ func insertRoute(tx *store.Tx, v *Route) error {
 }
 
 func updateRoute(tx *store.Tx, v *Route) error {
-	_, err := tx.Exec(`UPDATE archive_routes SET route = ?, state = ?, broken = ?, error = ?, updated_at = ?, removed_at = ? WHERE route_no = ?`,
+	return tx.Do(`UPDATE archive_routes SET route = ?, state = ?, broken = ?, error = ?, updated_at = ?, removed_at = ? WHERE route_no = ?`,
 		archive.Column(&v.Message), int32(v.State), v.Broken, archive.Column(&v.Error), v.UpdatedAt, v.RemovedAt, v.No)
-	return err
 }
 
 const sideSelect = `SELECT s.route_no, s.side, s.daemon_no, d.id, s.creation_command_id, s.latest_command_id,
@@ -124,7 +123,7 @@ func sideOfCommand(tx store.Reader, id uuid.UUID) (Side, bool, error) {
 }
 
 func putSide(tx *store.Tx, s *Side) error {
-	_, err := tx.Exec(`INSERT INTO archive_route_sides (route_no, side, daemon_no, creation_command_id, latest_command_id, accepted,
+	return tx.Do(`INSERT INTO archive_route_sides (route_no, side, daemon_no, creation_command_id, latest_command_id, accepted,
 			nonce, last_sequence, fresh_after, state, probe, error, quarantined, quarantine, asked_no, asked_after, remove_command_id,
 			updated_at)
 		VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
@@ -137,7 +136,6 @@ func putSide(tx *store.Tx, s *Side) error {
 		s.RouteNo, int32(s.Role), s.Daemon.No, s.Creation, s.Latest, s.Accepted, s.Nonce, int64(s.LastSequence), int64(s.FreshAfter),
 		int32(s.State), archive.Column(&s.Probe), archive.Column(&s.Error), s.Quarantined, s.Quarantine, s.AskedNo, int64(s.AskedAfter),
 		store.IDOrNull(s.Remove), tx.Now())
-	return err
 }
 
 const updateSelect = `SELECT side, sequence, message, received_at FROM archive_route_updates WHERE route_no = ? AND side = ? `
@@ -175,13 +173,12 @@ func routeUpdates(tx store.Reader, routeNo int64, role pb.ParticipantRole, limit
 // insertUpdate stores the next update of the side, of which only the newest are kept.
 func insertUpdate(tx *store.Tx, s *Side, id uuid.UUID, u *pb.RouteUpdate) error {
 	sequence := int64(u.GetSequence())
-	if _, err := tx.Exec(`INSERT INTO archive_route_updates (route_no, side, creation_command_id, sequence, update_id, message, received_at)
+	if err := tx.Do(`INSERT INTO archive_route_updates (route_no, side, creation_command_id, sequence, update_id, message, received_at)
 		VALUES (?, ?, ?, ?, ?, ?, ?)`, s.RouteNo, int32(s.Role), s.Creation, sequence, id, archive.Column(&u), tx.Now()); err != nil {
 		return err
 	}
-	_, err := tx.Exec(`DELETE FROM archive_route_updates WHERE route_no = ? AND side = ? AND creation_command_id = ? AND sequence <= ?`,
+	return tx.Do(`DELETE FROM archive_route_updates WHERE route_no = ? AND side = ? AND creation_command_id = ? AND sequence <= ?`,
 		s.RouteNo, int32(s.Role), s.Creation, sequence-archive.KeptRouteUpdates)
-	return err
 }
 
 // routeJobs returns IDs of active jobs that use the route, up to limit.
@@ -226,7 +223,6 @@ func removalAsked(tx store.Reader, daemonNo int64, routeID string) (bool, error)
 
 // forgetRoutes deletes the removed routes of a daemon. Routes that a job names stay with it.
 func forgetRoutes(tx *store.Tx, daemonNo int64) error {
-	_, err := tx.Exec(`DELETE FROM archive_routes WHERE (source_daemon_no = ?1 OR target_daemon_no = ?1) AND removed_at IS NOT NULL
+	return tx.Do(`DELETE FROM archive_routes WHERE (source_daemon_no = ?1 OR target_daemon_no = ?1) AND removed_at IS NOT NULL
 		AND NOT EXISTS (SELECT 1 FROM archive_jobs j WHERE j.route_no = archive_routes.route_no)`, daemonNo)
-	return err
 }

@@ -35,6 +35,5 @@ func selectDeparted(tx store.Reader, f *file, inode uint64) (digest string, err 
 }
 
 func deleteDeparted(tx *store.Tx, before time.Time) error {
-	_, err := tx.Exec(`DELETE FROM departed_files WHERE left_at < ?`, before)
-	return err
+	return tx.Do(`DELETE FROM departed_files WHERE left_at < ?`, before)
 }

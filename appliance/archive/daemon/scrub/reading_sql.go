@@ -76,7 +76,7 @@ func selectDueReadings(tx store.Reader, limit int) ([]string, error) {
 func putReading(tx *store.Tx, r *reading) error {
 	text, err := json.Marshal(r.readingState)
 	if err == nil {
-		_, err = tx.Exec(`INSERT INTO readings (resource_id, version, state, due, missing_at) VALUES (?1, 1, ?2, ?3, ?4)
+		err = tx.Do(`INSERT INTO readings (resource_id, version, state, due, missing_at) VALUES (?1, 1, ?2, ?3, ?4)
 			ON CONFLICT DO UPDATE SET version = version + 1, state = ?2, due = ?3, missing_at = ?4`, r.id, string(text), r.due, r.missingAt)
 	}
 	return err
@@ -90,13 +90,13 @@ func putReadFiles(tx *store.Tx, r *reading) error {
 		if delete(left, f.path); was == f {
 			continue
 		}
-		if _, err := tx.Exec(`INSERT OR REPLACE INTO read_files (resource_id, path, disk, size, mtime_ns, inode, ctime_ns) VALUES (?, ?, ?, ?, ?, ?, ?)`,
+		if err := tx.Do(`INSERT OR REPLACE INTO read_files (resource_id, path, disk, size, mtime_ns, inode, ctime_ns) VALUES (?, ?, ?, ?, ?, ?, ?)`,
 			r.id, f.path, f.disk, f.Size, f.Mtime, f.Inode, f.Ctime); err != nil {
 			return err
 		}
 	}
 	for path := range left {
-		if _, err := tx.Exec(`DELETE FROM read_files WHERE resource_id = ? AND path = ?`, r.id, path); err != nil {
+		if err := tx.Do(`DELETE FROM read_files WHERE resource_id = ? AND path = ?`, r.id, path); err != nil {
 			return err
 		}
 	}
@@ -104,19 +104,16 @@ func putReadFiles(tx *store.Tx, r *reading) error {
 }
 
 func deleteMissing(tx *store.Tx, before time.Time) error {
-	_, err := tx.Exec(`DELETE FROM readings WHERE missing_at < ?`, before)
-	return err
+	return tx.Do(`DELETE FROM readings WHERE missing_at < ?`, before)
 }
 
 // moveCtime gives a new ctime to the files that were read in exactly that state.
 func moveCtime(tx *store.Tx, k hashcache.Key, ctime int64) error {
-	_, err := tx.Exec(`UPDATE read_files SET ctime_ns = ? WHERE inode = ? AND size = ? AND mtime_ns = ? AND ctime_ns = ?`,
+	return tx.Do(`UPDATE read_files SET ctime_ns = ? WHERE inode = ? AND size = ? AND mtime_ns = ? AND ctime_ns = ?`,
 		ctime, int64(k.Inode), k.Size, k.MtimeNS, k.CtimeNS)
-	return err
 }
 
 // setCtime gives the key's ctime to the files that were read with its inode, size and mtime.
 func setCtime(tx *store.Tx, k hashcache.Key) error {
-	_, err := tx.Exec(`UPDATE read_files SET ctime_ns = ? WHERE inode = ? AND size = ? AND mtime_ns = ?`, k.CtimeNS, int64(k.Inode), k.Size, k.MtimeNS)
-	return err
+	return tx.Do(`UPDATE read_files SET ctime_ns = ? WHERE inode = ? AND size = ? AND mtime_ns = ?`, k.CtimeNS, int64(k.Inode), k.Size, k.MtimeNS)
 }

@@ -42,7 +42,7 @@ func selectWithFiles(tx store.Reader, id string) (*record, error) {
 const partFiles = 1000
 
 func putFiles(tx *store.Tx, c *record) error {
-	if _, err := tx.Exec(`DELETE FROM copy_files WHERE resource_id = ?`, c.id); err != nil {
+	if err := tx.Do(`DELETE FROM copy_files WHERE resource_id = ?`, c.id); err != nil {
 		return err
 	}
 	size := len(c.files) + 1
@@ -53,7 +53,7 @@ func putFiles(tx *store.Tx, c *record) error {
 	for i, part := range slices.Collect(slices.Chunk(c.files, size)) {
 		text, err := json.Marshal(part)
 		if err == nil {
-			_, err = tx.Exec(`INSERT INTO copy_files (resource_id, first_path, files) VALUES (?, iif(?, '', ?), ?)`, c.id, i == 0, part[0].Path, string(text))
+			err = tx.Do(`INSERT INTO copy_files (resource_id, first_path, files) VALUES (?, iif(?, '', ?), ?)`, c.id, i == 0, part[0].Path, string(text))
 		}
 		if err != nil {
 			return err
@@ -84,9 +84,8 @@ func selectDue(tx store.Reader, how urgency, now time.Time, age time.Duration, l
 
 // want asks for a scrub, also of a resource without a record.
 func want(tx *store.Tx, id string, how urgency) error {
-	_, err := tx.Exec(`INSERT INTO copies (resource_id, wanted, aged_from) VALUES (?1, ?2, ?3)
+	return tx.Do(`INSERT INTO copies (resource_id, wanted, aged_from) VALUES (?1, ?2, ?3)
 		ON CONFLICT DO UPDATE SET wanted = max(wanted, ?2), retry_at = 0`, id, int(how), tx.Now())
-	return err
 }
 
 // putCommitted stores a record in place of the one before. Its age begins anew if the job has read all of it.
@@ -95,7 +94,7 @@ func putCommitted(tx *store.Tx, c *record, read bool) error {
 	if err != nil {
 		return err
 	}
-	_, err = tx.Exec(`INSERT INTO copies (resource_id, state, aged_from) VALUES (?1, ?2, ?3)
+	err = tx.Do(`INSERT INTO copies (resource_id, state, aged_from) VALUES (?1, ?2, ?3)
 		ON CONFLICT DO UPDATE SET version = version + 1, state = ?2, retry_at = 0, aged_from = iif(?4, ?3, aged_from),
 			wanted = iif(?4 AND wanted < ?5, 0, wanted)`, c.id, string(text), tx.Now(), read, int(atOnce))
 	if err != nil {
@@ -123,8 +122,7 @@ func updateRecord(tx *store.Tx, c *record, how outcome) error {
 }
 
 func deleteGone(tx *store.Tx, id string) error {
-	_, err := tx.Exec(`DELETE FROM copies WHERE resource_id = ? AND wanted = 0 AND state ->> 'gone'`, id)
-	return err
+	return tx.Do(`DELETE FROM copies WHERE resource_id = ? AND wanted = 0 AND state ->> 'gone'`, id)
 }
 
 // placed is a folder with its path below its root.
@@ -146,7 +144,7 @@ func forget(tx *store.Tx, id string) error {
 		`DELETE FROM copy_files WHERE resource_id = ?`,
 		`DELETE FROM readings WHERE resource_id = ?`,
 	} {
-		if _, err := tx.Exec(statement, id); err != nil {
+		if err := tx.Do(statement, id); err != nil {
 			return err
 		}
 	}
