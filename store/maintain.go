@@ -77,8 +77,7 @@ func vacuumSlice(tx *Tx, pages int) (left int64, err error) {
 	if err := tx.Do(fmt.Sprintf("PRAGMA incremental_vacuum(%d)", pages)); err != nil {
 		return 0, err
 	}
-	err = tx.QueryRow("PRAGMA freelist_count").Scan(&left)
-	return left, err
+	return Scalar[int64](tx, "PRAGMA freelist_count")
 }
 
 // Space reads how large the database is without its log, and how much of that holds nothing.

@@ -62,10 +62,15 @@ func Column[T any](tx Reader, query string, args ...any) ([]T, error) {
 	}, query, args...)
 }
 
+// Scalar returns the value of a query for one row of one column; ErrNoRow if there is none.
+func Scalar[T any](tx Reader, query string, args ...any) (v T, err error) {
+	err = tx.QueryRow(query, args...).Scan(&v)
+	return v, err
+}
+
 // AtMost reports whether a query has no more than n rows, and reads no more than it must to tell.
 func AtMost(tx Reader, n int, query string, args ...any) (few bool, err error) {
-	err = tx.QueryRow(`SELECT NOT EXISTS (`+query+` LIMIT 1 OFFSET ?)`, append(args, n)...).Scan(&few)
-	return few, err
+	return Scalar[bool](tx, `SELECT NOT EXISTS (`+query+` LIMIT 1 OFFSET ?)`, append(args, n)...)
 }
 
 // Found turns the NotFound of a query for one row into false.

@@ -61,8 +61,7 @@ func (db *DB) KeepStamp(ctx context.Context, path string) error {
 
 // changes counts the rows that the writer has ever changed.
 func (w *writer) changes() (n int64, err error) {
-	err = (&reader{c: w.conn}).QueryRow("SELECT total_changes()").Scan(&n)
-	return n, err
+	return Scalar[int64](&reader{c: w.conn}, "SELECT total_changes()")
 }
 
 // raiseStamp counts the open transaction, unless that has changed nothing and so commits no page.

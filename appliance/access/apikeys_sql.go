@@ -47,8 +47,7 @@ func listAPIKeys(tx store.Reader, revoked bool) ([]APIKey, error) {
 
 // anyAPIKey reports whether a key was ever made.
 func anyAPIKey(tx store.Reader) (any bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM api_keys)`).Scan(&any)
-	return any, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM api_keys)`)
 }
 
 // insertAPIKey stores a key under the hash of its text.
@@ -110,8 +109,7 @@ func revokeRoomKeysMadeBy(tx *store.Tx, maker uuid.UUID) ([]uuid.UUID, error) {
 
 // hasKeyLike reports whether a key that is not revoked has the same name, project and user.
 func hasKeyLike(tx store.Reader, k APIKey, project int64) (has bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM api_keys k LEFT JOIN people u ON u.person_no = k.person_no
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM api_keys k LEFT JOIN people u ON u.person_no = k.person_no
 		WHERE k.revoked_at IS NULL AND k.name = ? AND k.project_no IS ? AND u.id IS ?)`,
-		k.Name, store.OrNull(project), store.IDOrNull(k.PersonID)).Scan(&has)
-	return has, err
+		k.Name, store.OrNull(project), store.IDOrNull(k.PersonID))
 }

@@ -22,9 +22,8 @@ func personByID(tx store.Reader, id uuid.UUID) (p personRow, err error) {
 
 // principalName is nil unless the id is that of a person or an API key.
 func principalName(tx store.Reader, id string) (name *string, err error) {
-	err = tx.QueryRow(`SELECT coalesce((SELECT name FROM people WHERE id = unhex(?1, '-')),
-		(SELECT name FROM api_keys WHERE id = unhex(?1, '-')))`, id).Scan(&name)
-	return name, err
+	return store.Scalar[*string](tx, `SELECT coalesce((SELECT name FROM people WHERE id = unhex(?1, '-')),
+		(SELECT name FROM api_keys WHERE id = unhex(?1, '-')))`, id)
 }
 
 const selectMemberships = `SELECT m.membership_no, coalesce(m.project_no, 0), u.id, u.name, u.email, u.disabled_at IS NOT NULL,
@@ -60,9 +59,8 @@ func listMemberships(tx store.Reader, project *uuid.UUID) ([]Membership, error) 
 
 // anotherAdmin reports whether another membership makes a person who is not disabled an admin of all projects.
 func anotherAdmin(tx store.Reader, except int64) (found bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM memberships m JOIN people u ON u.person_no = m.person_no
-		WHERE m.project_no IS NULL AND m.role = 'admin' AND u.disabled_at IS NULL AND m.membership_no <> ?)`, except).Scan(&found)
-	return found, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM memberships m JOIN people u ON u.person_no = m.person_no
+		WHERE m.project_no IS NULL AND m.role = 'admin' AND u.disabled_at IS NULL AND m.membership_no <> ?)`, except)
 }
 
 func insertMembership(tx *store.Tx, personNo, projectNo int64, role Role, source string) error {

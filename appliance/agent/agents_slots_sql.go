@@ -75,9 +75,8 @@ const (
 )
 
 func anySlotExpired(tx store.Reader, heardBefore, restartedBefore time.Time) (found bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM agent_workers w WHERE `+silentSlots+` OR `+overdueSlots+`)`,
-		heardBefore, restartedBefore, tx.Now()).Scan(&found)
-	return found, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM agent_workers w WHERE `+silentSlots+` OR `+overdueSlots+`)`,
+		heardBefore, restartedBefore, tx.Now())
 }
 
 // expireSlots ends the slots that have missed their heartbeats or their time to reconnect, and returns how many.

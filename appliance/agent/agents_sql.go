@@ -96,9 +96,8 @@ func AgentByID(tx store.Reader, projectNo int64, id uuid.UUID) (Agent, error) {
 
 // agentNameTaken reports whether a live agent of the project has the name.
 func agentNameTaken(tx store.Reader, projectNo int64, name string) (taken bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM agents WHERE project_no = ? AND name = ? AND revoked_at IS NULL)`,
-		projectNo, name).Scan(&taken)
-	return taken, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM agents WHERE project_no = ? AND name = ? AND revoked_at IS NULL)`,
+		projectNo, name)
 }
 
 // ListAgents returns the agents of the project by name.
@@ -153,9 +152,8 @@ func agentSamples(tx store.Reader, agentNo int64, limit int) ([]AgentSample, err
 // silentAgents returns how many online agents were last heard before the time, or are said to be heard in the future,
 // which only a clock that was set back explains; it counts no further than limit.
 func silentAgents(tx store.Reader, before time.Time, limit int) (n int, err error) {
-	err = tx.QueryRow(`SELECT count(*) FROM (SELECT 1 FROM agents a WHERE state = 'online'
-		AND `+SQLLastSeen+` NOT BETWEEN ? AND ? LIMIT ?)`, before, tx.Now(), limit).Scan(&n)
-	return n, err
+	return store.Scalar[int](tx, `SELECT count(*) FROM (SELECT 1 FROM agents a WHERE state = 'online'
+		AND `+SQLLastSeen+` NOT BETWEEN ? AND ? LIMIT ?)`, before, tx.Now(), limit)
 }
 
 // staleAgents returns live agents that have been offline since before the time, at most limit.

@@ -105,10 +105,9 @@ func selectSetup(tx store.Reader, projectNo int64) (s setup, err error) {
 // hadWorkerWithoutAgent reports whether Celery's events were the only witness of a worker that had not gone by the time. The start of
 // the server dates the absence of each one that was online by its last heartbeat.
 func hadWorkerWithoutAgent(tx store.Reader, projectNo int64, at time.Time) (had bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM workers INDEXED BY workers_recent WHERE project_no = ?1 AND offline_since IS NULL AND by_stream)
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM workers INDEXED BY workers_recent WHERE project_no = ?1 AND offline_since IS NULL AND by_stream)
 	OR EXISTS (SELECT 1 FROM workers INDEXED BY workers_recent WHERE project_no = ?1 AND offline_since > ?2 AND by_stream)`,
-		projectNo, at.Add(-time.Minute)).Scan(&had)
-	return had, err
+		projectNo, at.Add(-time.Minute))
 }
 
 const sqlCountProject = `SELECT

@@ -46,8 +46,7 @@ WHERE x.state = 'retried' AND +n.state = 'success' AND n.finished_at > ?2 AND n.
 
 // ofRetries counts the retries of the group's latest failures that have succeeded between the times.
 func (s storedSuccesses) ofRetries(group uuid.UUID, from, until time.Time) (n int64, err error) {
-	err = s.tx.QueryRow(sqlSuccessfulRetries, group, from, until, recentFailures).Scan(&n)
-	return n, err
+	return store.Scalar[int64](s.tx, sqlSuccessfulRetries, group, from, until, recentFailures)
 }
 
 // awaitedAgent is an agent with its pending commands, and the oldest of them.

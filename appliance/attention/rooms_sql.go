@@ -41,14 +41,12 @@ func selectWatchedAgents(tx store.Reader) ([]roomAgent, error) {
 
 // countListeningAgents leaves out passive agents, which are not meant to listen.
 func countListeningAgents(tx store.Reader) (n int64, err error) {
-	err = tx.QueryRow(`SELECT count(*) FROM room_agents WHERE connection_model <> 'session_passive'`).Scan(&n)
-	return n, err
+	return store.Scalar[int64](tx, `SELECT count(*) FROM room_agents WHERE connection_model <> 'session_passive'`)
 }
 
 // awaitsHost reports whether an MCP host runs an order that it has not answered.
 func awaitsHost(tx store.Reader, agentNo int64, connectionID string) (holds bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (`+sqlUnanswered+` AND room_agent_no = ? AND host = ?)`, agentNo, connectionID).Scan(&holds)
-	return holds, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (`+sqlUnanswered+` AND room_agent_no = ? AND host = ?)`, agentNo, connectionID)
 }
 
 type roomRef struct {
@@ -172,9 +170,8 @@ func selectRunOf(tx store.Reader, agentNo int64, messageID uuid.UUID) (itemNo in
 
 // isFailureCleared reports whether the agent's failed run for the message at a position no longer counts against it.
 func isFailureCleared(tx store.Reader, agentNo, roomNo int64, position string) (cleared bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_items i CROSS JOIN room_orders n USING (item_no)
-		WHERE i.room_no = ? AND i.position = CAST(? AS INTEGER) AND n.room_agent_no = ? AND NOT n.is_failing)`, roomNo, position, agentNo).Scan(&cleared)
-	return cleared, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM room_items i CROSS JOIN room_orders n USING (item_no)
+		WHERE i.room_no = ? AND i.position = CAST(? AS INTEGER) AND n.room_agent_no = ? AND NOT n.is_failing)`, roomNo, position, agentNo)
 }
 
 type agentLoop struct {

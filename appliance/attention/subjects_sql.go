@@ -83,9 +83,8 @@ FROM line CROSS JOIN workers w ON w.worker_no = line.no ORDER BY step DESC LIMIT
 
 // followsACrash reports whether a worker has taken the place of one that crashed under another name.
 func followsACrash(tx store.Reader, projectNo int64, id uuid.UUID) (follows bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM workers INDEXED BY workers_recent WHERE project_no = ? AND offline_since > ?
-AND crashes > 0 AND replaced_by = (SELECT worker_no FROM workers WHERE id = ?))`, projectNo, tx.Now().Add(-overFor), id).Scan(&follows)
-	return follows, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM workers INDEXED BY workers_recent WHERE project_no = ? AND offline_since > ?
+AND crashes > 0 AND replaced_by = (SELECT worker_no FROM workers WHERE id = ?))`, projectNo, tx.Now().Add(-overFor), id)
 }
 
 type queueState struct {
@@ -126,9 +125,8 @@ FROM brokers WHERE project_no = ?1 AND engine = ?2`, projectNo, engine).Scan(&b.
 
 // runWasSent reports whether a run, or a later one of its schedule, has gone to an agent.
 func runWasSent(tx store.Reader, fireID uuid.UUID) (sent bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM fires f CROSS JOIN fires later ON later.schedule_no = f.schedule_no
-WHERE f.fire_id = ? AND later.scheduled_for >= f.scheduled_for AND later.command_id IS NOT NULL AND later.status <> 'buffer_expired')`, fireID).Scan(&sent)
-	return sent, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM fires f CROSS JOIN fires later ON later.schedule_no = f.schedule_no
+WHERE f.fire_id = ? AND later.scheduled_for >= f.scheduled_for AND later.command_id IS NOT NULL AND later.status <> 'buffer_expired')`, fireID)
 }
 
 type scheduleState struct {
@@ -189,9 +187,8 @@ func selectDeepQueues(tx store.Reader, projectNo, depth int64, since time.Time) 
 
 // isScheduled reports whether an enabled schedule of any scheduler sends tasks of that name.
 func isScheduled(tx store.Reader, projectNo int64, task string) (is bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM schedules WHERE project_no = ? AND deleted_at IS NULL AND is_enabled AND task_name = ?)`,
-		projectNo, task).Scan(&is)
-	return is, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM schedules WHERE project_no = ? AND deleted_at IS NULL AND is_enabled AND task_name = ?)`,
+		projectNo, task)
 }
 
 // selectSchedulesOfBeat names the enabled entries of an agent that runs in Celery beat, unless one has run after the time.

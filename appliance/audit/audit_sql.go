@@ -30,9 +30,8 @@ func lastAudit(tx store.Reader) (no int64, mac []byte, err error) {
 
 // actedOnSince reports whether a row after the number records an act on the same target.
 func actedOnSince(tx store.Reader, r *Row, after int64) (found bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM audit_log WHERE audit_no > ? AND target_type = ? AND target_id IS ? AND outcome = 'allow')`,
-		after, r.TargetType, r.TargetID).Scan(&found)
-	return found, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM audit_log WHERE audit_no > ? AND target_type = ? AND target_id IS ? AND outcome = 'allow')`,
+		after, r.TargetType, r.TargetID)
 }
 
 // auditAnchor returns the mark of what retention removed; nil when nothing was.

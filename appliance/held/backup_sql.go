@@ -96,8 +96,7 @@ type Forecast struct {
 // ForecastOf reads a backup of any schema version.
 func ForecastOf(tx store.Reader, now time.Time) (f Forecast, err error) {
 	has := func(table string) (found bool, err error) {
-		err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = ?)`, table).Scan(&found)
-		return found, err
+		return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = ?)`, table)
 	}
 	if f.CanHold, err = has("archive_held_evictions"); err != nil {
 		return f, err

@@ -148,6 +148,5 @@ func selectPrincipal(tx store.Reader, id string) (kind, name string, err error) 
 }
 
 func isGuest(tx store.Reader, person uuid.UUID) (guest bool, err error) {
-	err = tx.QueryRow(`SELECT guest FROM people WHERE id = ?`, person).Scan(&guest)
-	return guest, err
+	return store.Scalar[bool](tx, `SELECT guest FROM people WHERE id = ?`, person)
 }

@@ -42,8 +42,7 @@ const sqlLastDied = `SELECT EXISTS (SELECT 1 FROM (SELECT ended_at, notification
 
 // lastDied reports whether a message of the channel has died, and none was delivered since.
 func lastDied(tx store.Reader, channelNo int64) (died bool, err error) {
-	err = tx.QueryRow(sqlLastDied, channelNo).Scan(&died)
-	return died, err
+	return store.Scalar[bool](tx, sqlLastDied, channelNo)
 }
 
 // insertChannel stores a new channel.

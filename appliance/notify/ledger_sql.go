@@ -62,9 +62,8 @@ func unmarkLost(tx *store.Tx, channelNo, messageNo int64) error {
 
 // canSend reports whether a rule and a channel that were in the index a moment ago are still there and enabled.
 func canSend(tx store.Reader, ruleNo, channelNo int64) (found bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM notification_rules r, notification_channels c
-		WHERE r.rule_no = ? AND c.channel_no = ? AND r.is_enabled AND c.is_enabled)`, ruleNo, channelNo).Scan(&found)
-	return found, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM notification_rules r, notification_channels c
+		WHERE r.rule_no = ? AND c.channel_no = ? AND r.is_enabled AND c.is_enabled)`, ruleNo, channelNo)
 }
 
 func deleteRestored(tx *store.Tx) error {

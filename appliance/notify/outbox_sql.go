@@ -16,16 +16,14 @@ const sqlPendingOf = `SELECT count(*) FROM notifications WHERE channel_no = ? AN
 
 // pendingOf counts the pending messages of a channel.
 func pendingOf(tx store.Reader, channelNo int64) (n int, err error) {
-	err = tx.QueryRow(sqlPendingOf, channelNo).Scan(&n)
-	return n, err
+	return store.Scalar[int](tx, sqlPendingOf, channelNo)
 }
 
 const sqlPendingCount = `SELECT count(*) FROM notifications WHERE state = 'pending'`
 
 // pendingCount counts all pending messages.
 func pendingCount(tx store.Reader) (n int64, err error) {
-	err = tx.QueryRow(sqlPendingCount).Scan(&n)
-	return n, err
+	return store.Scalar[int64](tx, sqlPendingCount)
 }
 
 // One look into the index for each channel, however much waits for it.
@@ -254,8 +252,7 @@ const sqlIsCase = ` s.subject NOT GLOB 'event *' `
 
 // hasLater reports whether a later message is about one of the message's cases.
 func hasLater(tx store.Reader, messageNo int64) (found bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM`+sqlLater+`WHERE s.notification_no = ? AND later.state <> 'dead' AND`+sqlIsCase+`)`, messageNo).Scan(&found)
-	return found, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM`+sqlLater+`WHERE s.notification_no = ? AND later.state <> 'dead' AND`+sqlIsCase+`)`, messageNo)
 }
 
 // SQLOvertaken holds for the message d if later messages about all of its cases have been delivered.

@@ -130,14 +130,11 @@ func readsRoom(tx store.Reader, who access.Principal, id uuid.UUID) (bool, error
 	if who.RoomAdmin || !who.Personal() {
 		return true, nil
 	}
-	var member bool
-	err := tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM rooms r CROSS JOIN room_people m ON m.room_no = r.room_no
-		CROSS JOIN people p ON p.person_no = m.person_no WHERE r.id = ? AND p.id = ?)`, id, who.PersonID).Scan(&member)
-	return member, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM rooms r CROSS JOIN room_people m ON m.room_no = r.room_no
+		CROSS JOIN people p ON p.person_no = m.person_no WHERE r.id = ? AND p.id = ?)`, id, who.PersonID)
 }
 
 func isPublicRoom(tx store.Reader, id uuid.UUID) (public bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM rooms WHERE id = ?
-		AND channel_type = 'channel_public' AND read_visibility = 'public' AND write_visibility = 'public')`, id).Scan(&public)
-	return public, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM rooms WHERE id = ?
+		AND channel_type = 'channel_public' AND read_visibility = 'public' AND write_visibility = 'public')`, id)
 }

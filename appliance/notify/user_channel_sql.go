@@ -51,29 +51,26 @@ func Subscribers(tx store.Reader, roomID uuid.UUID) ([]Subscriber, error) {
 }
 
 func selectChannelNoOf(tx store.Reader, personID uuid.UUID) (no int64, err error) {
-	err = tx.QueryRow(`SELECT c.channel_no FROM people p CROSS JOIN notification_channels c ON c.person_no = p.person_no
-		WHERE p.id = ? AND p.disabled_at IS NULL`, personID).Scan(&no)
-	return no, err
+	return store.Scalar[int64](tx, `SELECT c.channel_no FROM people p CROSS JOIN notification_channels c ON c.person_no = p.person_no
+		WHERE p.id = ? AND p.disabled_at IS NULL`, personID)
 }
 
 // messageAwaits reports whether a member has yet to read a message that is neither deleted nor a closed card.
 func messageAwaits(tx store.Reader, messageID string, personNo int64) (waits bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_items i CROSS JOIN room_people m ON m.room_no = i.room_no AND m.person_no = ?2
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM room_items i CROSS JOIN room_people m ON m.room_no = i.room_no AND m.person_no = ?2
 		LEFT JOIN room_thread_marks k ON k.room_no = i.room_no AND k.person_no = ?2 AND k.thread_no = coalesce(i.thread_root_no, i.item_no)
 		WHERE i.id = unhex(?1, '-') AND i.deleted_at IS NULL AND coalesce(k.read_position, m.read_position) < i.position
 		AND NOT EXISTS (SELECT 1 FROM room_proposals p WHERE p.item_no = i.item_no AND p.state <> 'pending')
 		AND NOT EXISTS (SELECT 1 FROM room_questions q WHERE q.item_no = i.item_no AND q.state <> 'pending'))`,
-		messageID, personNo).Scan(&waits)
-	return waits, err
+		messageID, personNo)
 }
 
 // conversationNotified reports whether the channel got a notification about the same conversation while this one waited.
 func conversationNotified(tx store.Reader, out *Outgoing, b *body) (notified bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM notifications INDEXED BY notifications_ended
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM notifications INDEXED BY notifications_ended
 		WHERE ended_at > ? AND channel_no = ? AND state = 'delivered' AND trigger = ?
 		AND body ->> '$.data.room_id' = ? AND coalesce(body ->> '$.data.thread_id', '') = ?)`,
-		out.CreatedAt, out.Channel.No, b.Type, b.Data["room_id"], b.Data["thread_id"]).Scan(&notified)
-	return notified, err
+		out.CreatedAt, out.Channel.No, b.Type, b.Data["room_id"], b.Data["thread_id"])
 }
 
 const sqlOfSeries = ` FROM notifications INDEXED BY notifications_by_channel WHERE channel_no = ? AND created_at > ?
@@ -81,13 +78,11 @@ const sqlOfSeries = ` FROM notifications INDEXED BY notifications_by_channel WHE
 
 // seriesDue is when the first notification that waits for a series of proposals is due; zero if none waits.
 func seriesDue(tx store.Reader, channelNo int64, series string) (due time.Time, err error) {
-	err = tx.QueryRow(`SELECT min(next_attempt_at)`+sqlOfSeries+` AND state = 'pending'`, channelNo, tx.Now().Add(-seriesQuiet), series).Scan(&due)
-	return due, err
+	return store.Scalar[time.Time](tx, `SELECT min(next_attempt_at)`+sqlOfSeries+` AND state = 'pending'`, channelNo, tx.Now().Add(-seriesQuiet), series)
 }
 
 func seriesNotified(tx store.Reader, channelNo int64, series string) (notified bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1`+sqlOfSeries+` AND state = 'delivered')`, channelNo, tx.Now().Add(-seriesQuiet), series).Scan(&notified)
-	return notified, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1`+sqlOfSeries+` AND state = 'delivered')`, channelNo, tx.Now().Add(-seriesQuiet), series)
 }
 
 func deleteNotification(tx *store.Tx, no int64) error {

@@ -89,17 +89,15 @@ func selectFailed(tx store.Reader, in Project, g failure.Group) (found candidate
 
 // selectFallback finds the retry of the same task that was issued in the transaction in which a retry failed.
 func selectFallback(tx store.Reader, commandNo int64) (no int64, err error) {
-	err = tx.QueryRow(`SELECT n.command_no FROM commands c CROSS JOIN commands n ON n.project_no = c.project_no AND n.action = 'retry_task'
+	return store.Scalar[int64](tx, `SELECT n.command_no FROM commands c CROSS JOIN commands n ON n.project_no = c.project_no AND n.action = 'retry_task'
 		AND n.target_id = c.target_id AND n.command_no > c.command_no AND n.issued_by = c.issued_by AND n.issued_at = c.completed_at
-		WHERE c.command_no = ? ORDER BY n.command_no LIMIT 1`, commandNo).Scan(&no)
-	return no, err
+		WHERE c.command_no = ? ORDER BY n.command_no LIMIT 1`, commandNo)
 }
 
 // policyEvicts reports whether the policy evicts a source once its copies are complete.
 func policyEvicts(tx store.Reader, id uuid.UUID) (evicts bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_batches b CROSS JOIN archive_policies p ON p.batch_no = b.batch_no
-		WHERE b.id = ? AND p.rule -> 'give_up' IS NOT NULL)`, id).Scan(&evicts)
-	return evicts, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM archive_batches b CROSS JOIN archive_policies p ON p.batch_no = b.batch_no
+		WHERE b.id = ? AND p.rule -> 'give_up' IS NOT NULL)`, id)
 }
 
 // queuedRetry is a retry that an agent has confirmed.
@@ -132,7 +130,6 @@ func selectUnconfirmed(tx store.Reader, commandNo int64) ([]string, error) {
 
 // wasDispatched reports whether a worker has taken the command, or any child of a bulk retry.
 func wasDispatched(tx store.Reader, commandNo int64) (taken bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM `+sqlCommands+` WHERE c.action <> 'bulk_retry' AND c.dispatched_at IS NOT NULL)`,
-		commandNo).Scan(&taken)
-	return taken, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM `+sqlCommands+` WHERE c.action <> 'bulk_retry' AND c.dispatched_at IS NOT NULL)`,
+		commandNo)
 }

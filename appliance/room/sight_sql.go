@@ -8,9 +8,8 @@ import (
 
 // RoomVisible reports whether the room is there and the actor may read it, is in it, or has an owner who is.
 func RoomVisible(tx store.Reader, by Actor, id uuid.UUID) (visible bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM rooms r WHERE `+VisibleSQL+` AND r.id = ? AND r.deleted_at IS NULL)`,
-		append(VisibleArgs(by), id)...).Scan(&visible)
-	return visible, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM rooms r WHERE `+VisibleSQL+` AND r.id = ? AND r.deleted_at IS NULL)`,
+		append(VisibleArgs(by), id)...)
 }
 
 const publicSQL = `r.read_visibility = 'public' AND r.channel_type = 'channel_public'`

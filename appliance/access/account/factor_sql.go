@@ -50,6 +50,5 @@ func deleteRecoveryCode(tx *store.Tx, personNo int64, hash []byte) (bool, error)
 }
 
 func countRecoveryCodes(tx store.Reader, personNo int64) (n int, err error) {
-	err = tx.QueryRow(`SELECT count(*) FROM recovery_codes WHERE person_no = ?`, personNo).Scan(&n)
-	return n, err
+	return store.Scalar[int](tx, `SELECT count(*) FROM recovery_codes WHERE person_no = ?`, personNo)
 }

@@ -31,16 +31,14 @@ func identityByNo(tx store.Reader, no int64) (ssoIdentity, error) {
 }
 
 func admittedByAllowlist(tx store.Reader, personNo int64) (found bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM sso_identities WHERE person_no = ? AND by_allowlist)`, personNo).Scan(&found)
-	return found, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM sso_identities WHERE person_no = ? AND by_allowlist)`, personNo)
 }
 
 func putIdentity(tx *store.Tx, personNo int64, id ssoIdentity) (no int64, err error) {
-	err = tx.QueryRow(`INSERT INTO sso_identities (person_no, issuer, subject, by_allowlist, linked_at) VALUES (?, ?, nullif(?, ''), ?, ?)
+	return store.Scalar[int64](tx, `INSERT INTO sso_identities (person_no, issuer, subject, by_allowlist, linked_at) VALUES (?, ?, nullif(?, ''), ?, ?)
 		ON CONFLICT (person_no, issuer) DO UPDATE SET subject = excluded.subject, by_allowlist = excluded.by_allowlist,
 			linked_at = iif(subject IS excluded.subject, linked_at, excluded.linked_at)
-		RETURNING identity_no`, personNo, id.issuer, id.subject, id.byAllowlist, tx.Now()).Scan(&no)
-	return no, err
+		RETURNING identity_no`, personNo, id.issuer, id.subject, id.byAllowlist, tx.Now())
 }
 
 // deleteIdentities takes their sessions and unfinished sign-ins along.
@@ -88,7 +86,6 @@ func closeFactorSetup(tx *store.Tx, personNo int64) error {
 }
 
 func factorSetupIsOpen(tx store.Reader, identityNo int64) (open bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM sso_identities WHERE identity_no = ? AND factor_setup_at > ? AND factor_setup_at <= ?)`,
-		identityNo, tx.Now().Add(-factorSetupAge), tx.Now()).Scan(&open)
-	return open, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM sso_identities WHERE identity_no = ? AND factor_setup_at > ? AND factor_setup_at <= ?)`,
+		identityNo, tx.Now().Add(-factorSetupAge), tx.Now())
 }

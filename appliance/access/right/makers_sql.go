@@ -6,7 +6,5 @@ import (
 
 // MakerRevoked reports whether the principal is an API key that was revoked.
 func MakerRevoked(tx *store.Tx, principal string) (revoked bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM api_keys WHERE id = unhex(?, '-') AND revoked_at IS NOT NULL)`, principal).
-		Scan(&revoked)
-	return revoked, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM api_keys WHERE id = unhex(?, '-') AND revoked_at IS NOT NULL)`, principal)
 }

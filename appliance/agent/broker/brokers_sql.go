@@ -72,9 +72,8 @@ failing_since, alerted, created_at, updated_at, events, control) VALUES (?, ?, ?
 
 // isControlledElsewhere reports whether another project controls the same broker.
 func isControlledElsewhere(tx store.Reader, b *Broker) (found bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM brokers JOIN projects USING (project_no) WHERE control AND is_active AND project_no <> ?
-AND target = ? AND layout ->> 'key_prefix' = ?)`, b.ProjectNo, b.Target, b.KeyPrefix).Scan(&found)
-	return found, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM brokers JOIN projects USING (project_no) WHERE control AND is_active AND project_no <> ?
+AND target = ? AND layout ->> 'key_prefix' = ?)`, b.ProjectNo, b.Target, b.KeyPrefix)
 }
 
 func deleteBroker(tx *store.Tx, id uuid.UUID) error {

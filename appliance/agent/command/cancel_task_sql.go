@@ -22,9 +22,8 @@ const sqlCancelsOf = `SELECT 1 FROM commands INDEXED BY commands_cancels WHERE p
 
 // cancelFollows reports whether a cancel of the same task was sent after a time, or still waits for the agent.
 func cancelFollows(tx store.Reader, cancel Command, agentNo int64, at time.Time) (found bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (`+sqlCancelsOf+` AND (status = 'pending' AND agent_no = ?3
-		OR status IN ('dispatched', 'completed') AND dispatched_at > ?4))`, cancel.ProjectNo, cancel.TargetID, agentNo, at).Scan(&found)
-	return found, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (`+sqlCancelsOf+` AND (status = 'pending' AND agent_no = ?3
+		OR status IN ('dispatched', 'completed') AND dispatched_at > ?4))`, cancel.ProjectNo, cancel.TargetID, agentNo, at)
 }
 
 func setWithdrewRetry(tx *store.Tx, cancelNo int64) error {

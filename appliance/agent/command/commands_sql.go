@@ -26,8 +26,7 @@ const sqlOfLostTask = `iif(c.action = 'retry_task', EXISTS (SELECT 1 FROM tasks 
 
 // retriesLostTask reads Command.OfLostTask.
 func retriesLostTask(tx store.Reader, commandNo int64) (lost bool, err error) {
-	err = tx.QueryRow(`SELECT `+sqlOfLostTask+` FROM commands c WHERE c.command_no = ?`, commandNo).Scan(&lost)
-	return lost, err
+	return store.Scalar[bool](tx, `SELECT `+sqlOfLostTask+` FROM commands c WHERE c.command_no = ?`, commandNo)
 }
 
 const fromCommands = ` FROM commands c JOIN projects p ON p.project_no = c.project_no
@@ -61,8 +60,7 @@ var sqlMayGetAgain = `(action IN ` + safeToRepeat + ` OR action IN ` + redeliver
 	WHERE d.command_no = commands.command_no AND (d.session_id IS NOT nullif(?, '') OR d.claimed_at < ?)))`
 
 func mayGetAgain(tx store.Reader, commandNo int64, session string, windowStart time.Time) (may bool, err error) {
-	err = tx.QueryRow(`SELECT `+sqlMayGetAgain+` FROM commands WHERE command_no = ?`, session, windowStart, commandNo).Scan(&may)
-	return may, err
+	return store.Scalar[bool](tx, `SELECT `+sqlMayGetAgain+` FROM commands WHERE command_no = ?`, session, windowStart, commandNo)
 }
 
 // sqlList quotes names of our own, which hold no quotes.
@@ -169,18 +167,16 @@ AND (status = 'pending' OR (? AND dispatched_at BETWEEN ? AND ? AND `+sqlMayGetA
 
 // pendingBeside reports whether another command waits for the agent.
 func pendingBeside(tx store.Reader, agentNo, commandNo int64) (found bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM commands WHERE agent_no = ? AND `+ActiveCommands+`
-		AND status = 'pending' AND command_no <> ?)`, agentNo, commandNo).Scan(&found)
-	return found, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM commands WHERE agent_no = ? AND `+ActiveCommands+`
+		AND status = 'pending' AND command_no <> ?)`, agentNo, commandNo)
 }
 
 // nextDispatchedAt returns the earliest hand-over after the given time among the agent's dispatched rows of
 // redeliverable actions that live at least until interval after it; the zero time when there is none.
 func nextDispatchedAt(tx store.Reader, agentNo int64, after time.Time, interval time.Duration) (at time.Time, err error) {
-	err = tx.QueryRow(`SELECT min(dispatched_at) FROM commands WHERE agent_no = ? AND `+ActiveCommands+`
+	return store.Scalar[time.Time](tx, `SELECT min(dispatched_at) FROM commands WHERE agent_no = ? AND `+ActiveCommands+`
 		AND status = 'dispatched' AND action IN `+redeliverable+` AND dispatched_at > ? AND dispatched_at + ? <= timeout_at`,
-		agentNo, after, interval.Microseconds()).Scan(&at)
-	return at, err
+		agentNo, after, interval.Microseconds())
 }
 
 // expiredCommands lists open commands whose deadline lies before now, the longest over first.
@@ -192,8 +188,7 @@ ORDER BY timeout_at LIMIT ?`, tx.Now(), limit)
 // anyDeadlineAfter reports whether an open command's deadline lies after the time. This and the next methods pass over
 // the parents of bulk retries, which have no agent: their deadline is that of the whole.
 func anyDeadlineAfter(tx store.Reader, latest time.Time) (found bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM commands WHERE `+tooFarAhead+`)`, latest, tx.Now()).Scan(&found)
-	return found, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM commands WHERE `+tooFarAhead+`)`, latest, tx.Now())
 }
 
 // boundDeadlines brings every deadline of an open command that lies after the time forward to it. A command
@@ -226,6 +221,5 @@ func agentsWithPending(tx store.Reader, above int64, limit int) ([]int64, error)
 
 // nextDeadline returns the earliest deadline of an open command; the zero time when there is none.
 func nextDeadline(tx store.Reader) (at time.Time, err error) {
-	err = tx.QueryRow(`SELECT min(timeout_at) FROM commands WHERE ` + handedCommands).Scan(&at)
-	return at, err
+	return store.Scalar[time.Time](tx, `SELECT min(timeout_at) FROM commands WHERE `+handedCommands)
 }

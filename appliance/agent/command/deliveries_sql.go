@@ -60,6 +60,5 @@ func finishDeliveries(tx *store.Tx, commandNo int64, at time.Time, outcome Deliv
 }
 
 func wasSent(tx store.Reader, no int64) (sent bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM deliveries WHERE command_no = ?)`, no).Scan(&sent)
-	return sent, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM deliveries WHERE command_no = ?)`, no)
 }

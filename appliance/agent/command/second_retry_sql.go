@@ -17,9 +17,8 @@ coalesce(payload ->> '`+action.FieldSkipUnconfirmed+`', action = 'bulk_retry') F
 
 // succeededMeanwhile reports whether a task has succeeded that a bulk retry chose in another state.
 func succeededMeanwhile(tx store.Reader, t retry.Target, parentNo int64) (succeeded bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM tasks t, bulk_retries b WHERE t.project_no = ? AND t.engine = ? AND t.task_id = ?
-AND t.state = 'success' AND b.command_no = ? AND b.filter ->> 'state' IS NOT 'success')`, t.ProjectNo, t.Engine, t.TaskID, parentNo).Scan(&succeeded)
-	return succeeded, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM tasks t, bulk_retries b WHERE t.project_no = ? AND t.engine = ? AND t.task_id = ?
+AND t.state = 'success' AND b.command_no = ? AND b.filter ->> 'state' IS NOT 'success')`, t.ProjectNo, t.Engine, t.TaskID, parentNo)
 }
 
 func selectTaskIDs(tx store.Reader, projectNo int64, engine string, f task.Filter) ([]string, error) {
@@ -32,17 +31,15 @@ func selectTaskIDs(tx store.Reader, projectNo int64, engine string, f task.Filte
 // LastExactRun is the number of the latest exact retry of a task that has begun to run; 0 if none has. Such a retry keeps the task's
 // id, and late copies can redate a Celery task's end, so only this tells one of its failures from the next.
 func LastExactRun(tx store.Reader, t retry.Target) (commandNo int64, err error) {
-	err = tx.QueryRow(`SELECT coalesce(max(+command_no), 0) FROM task_retries WHERE project_no = ? AND engine = ? AND task_id = ?
-AND end_state IS NOT NULL`, t.ProjectNo, t.Engine, t.TaskID).Scan(&commandNo)
-	return commandNo, err
+	return store.Scalar[int64](tx, `SELECT coalesce(max(+command_no), 0) FROM task_retries WHERE project_no = ? AND engine = ? AND task_id = ?
+AND end_state IS NOT NULL`, t.ProjectNo, t.Engine, t.TaskID)
 }
 
 // sqlAwaitsProbe holds for a retry that waits for the result backend.
 const sqlAwaitsProbe = `(probe_no IS NOT NULL AND EXISTS (SELECT 1 FROM commands q WHERE q.command_no = commands.probe_no AND ` + ActiveCommands + `))`
 
 func awaitsProbe(tx store.Reader, no int64) (waits bool, err error) {
-	err = tx.QueryRow(`SELECT `+sqlAwaitsProbe+` FROM commands WHERE command_no = ?`, no).Scan(&waits)
-	return waits, err
+	return store.Scalar[bool](tx, `SELECT `+sqlAwaitsProbe+` FROM commands WHERE command_no = ?`, no)
 }
 
 func setProbe(tx *store.Tx, retryNo, probeNo int64) error {

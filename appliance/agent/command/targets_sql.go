@@ -35,11 +35,10 @@ func selectPoolSize(tx store.Reader, projectNo int64, worker string, since time.
 
 // workerMayBeStarting reports whether a process has said hello after the time and has not reported as a worker since.
 func workerMayBeStarting(tx store.Reader, projectNo int64, after time.Time) (may bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM agents a JOIN agent_workers s ON s.agent_no = a.agent_no
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM agents a JOIN agent_workers s ON s.agent_no = a.agent_no
 		WHERE a.project_no = ? AND s.state = 'online' AND s.pid IS NOT NULL AND s.last_connect_at > ?
 		AND NOT EXISTS (SELECT 1 FROM workers w`+celeryWorkers+` AND `+task.SQLLastHeartbeat+` >= s.last_connect_at AND report ->> 'pid' = s.pid))`,
-		projectNo, after, projectNo).Scan(&may)
-	return may, err
+		projectNo, after, projectNo)
 }
 
 // reportingWorkers names online Celery workers that have a report.
@@ -50,10 +49,9 @@ func reportingWorkers(tx store.Reader, projectNo int64, limit int) ([]string, er
 
 // workersLack reports whether Celery workers are known and each has listed its tasks without this one.
 func workersLack(tx store.Reader, projectNo int64, task string) (lack bool, err error) {
-	err = tx.QueryRow(`SELECT coalesce(min(json_type(report, '$.tasks') IS 'array'
+	return store.Scalar[bool](tx, `SELECT coalesce(min(json_type(report, '$.tasks') IS 'array'
 		AND NOT EXISTS (SELECT 1 FROM json_each(report, '$.tasks') WHERE value = ?)), 0)
-		FROM workers`+celeryWorkers+` AND state <> 'offline'`, task, projectNo).Scan(&lack)
-	return lack, err
+		FROM workers`+celeryWorkers+` AND state <> 'offline'`, task, projectNo)
 }
 
 // reportUnchanged finds the worker whose report differs from the new one only in its age.

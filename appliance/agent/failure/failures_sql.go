@@ -59,8 +59,7 @@ const sqlCountFailureGroups = `SELECT count(*) FROM (SELECT 1 FROM failure_group
 
 // countFailureGroups counts the groups of the project, at most limit, the one that catches all not counted.
 func countFailureGroups(tx *store.Tx, projectNo int64, limit int) (n int, err error) {
-	err = tx.QueryRow(sqlCountFailureGroups, projectNo, CatchAll, limit).Scan(&n)
-	return n, err
+	return store.Scalar[int](tx, sqlCountFailureGroups, projectNo, CatchAll, limit)
 }
 
 const sqlInsertFailureGroup = `INSERT INTO failure_groups (id, project_no, fingerprint, engine, task_name, exception_class, frames,
@@ -235,8 +234,7 @@ AND NOT EXISTS (SELECT 1 FROM failures f WHERE f.failure_group_no = g.failure_gr
 
 // failuresExpired reports whether the project has failures, or groups to remove, before the cutoff.
 func failuresExpired(tx store.Reader, projectNo int64, cutoff time.Time) (found bool, err error) {
-	err = tx.QueryRow(sqlFailuresExpired, projectNo, cutoff.UnixMicro()).Scan(&found)
-	return found, err
+	return store.Scalar[bool](tx, sqlFailuresExpired, projectNo, cutoff.UnixMicro())
 }
 
 // pruneFailures removes at most limit failures of the project before the cutoff.

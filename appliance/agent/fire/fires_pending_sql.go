@@ -42,9 +42,8 @@ func pendingGroups(tx store.Reader) ([]Group, error) {
 
 // pendingCount counts the buffered fires.
 func pendingCount(tx store.Reader) (n int, err error) {
-	err = tx.QueryRow(`SELECT (SELECT count(*) FROM pending_fires) -
-		(SELECT count(*) FROM pending_fires WHERE schedule_no IN ` + goneSchedules + `)`).Scan(&n)
-	return n, err
+	return store.Scalar[int](tx, `SELECT (SELECT count(*) FROM pending_fires) -
+		(SELECT count(*) FROM pending_fires WHERE schedule_no IN `+goneSchedules+`)`)
 }
 
 // pendingOfFire finds a fire in the buffer.
@@ -81,8 +80,7 @@ func pendingNextExpiry(tx store.Reader) (at time.Time, err error) {
 
 // pendingExpiryAfter reports whether a fire's expires_at lies after the time.
 func pendingExpiryAfter(tx store.Reader, latest time.Time) (found bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM pending_fires WHERE expires_at > ?)`, latest).Scan(&found)
-	return found, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM pending_fires WHERE expires_at > ?)`, latest)
 }
 
 // pendingExpired lists fires whose buffer time has run out, the earliest first.
@@ -96,9 +94,8 @@ func pendingExpired(tx store.Reader, limit int) ([]Pending, error) {
 
 // pendingBefore reports whether fires of the schedule wait in the buffer for the engine.
 func pendingBefore(tx store.Reader, scheduleNo int64, engine string) (found bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM pending_fires WHERE schedule_no = ? AND engine = ? AND NOT on_hold)`,
-		scheduleNo, engine).Scan(&found)
-	return found, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM pending_fires WHERE schedule_no = ? AND engine = ? AND NOT on_hold)`,
+		scheduleNo, engine)
 }
 
 // pendingToReplay lists the buffered fires of a group behind a position, the oldest scheduled_for first, with what decides

@@ -181,17 +181,15 @@ func fireTargets(tx store.Reader, projectNo int64, engine string, limit int) ([]
 
 // fireTargetAway reports whether an agent that could take fires of the group was last seen before the time.
 func fireTargetAway(tx store.Reader, g Group, since time.Time) (found bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM agents a WHERE a.project_no = ?1 AND a.revoked_at IS NULL AND `+agent.SQLLastSeen+` < ?2
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM agents a WHERE a.project_no = ?1 AND a.revoked_at IS NULL AND `+agent.SQLLastSeen+` < ?2
 		AND (instr(a.engine_adapters, '"' || ?3 || '"') > 0 OR a.last_connect_at IS NULL
 			AND EXISTS (SELECT 1 FROM declared_engines d WHERE d.agent_no = a.agent_no AND d.engine = ?3)))`,
-		g.ProjectNo, since, g.Engine).Scan(&found)
-	return found, err
+		g.ProjectNo, since, g.Engine)
 }
 
 // fireCommandsOpen counts the schedule.fire commands of an agent that have not ended.
 func fireCommandsOpen(tx store.Reader, agentNo int64) (n int, err error) {
-	err = tx.QueryRow(`SELECT count(*) FROM commands WHERE agent_no = ? AND `+command.ActiveCommands+` AND action = 'schedule.fire'`, agentNo).Scan(&n)
-	return n, err
+	return store.Scalar[int](tx, `SELECT count(*) FROM commands WHERE agent_no = ? AND `+command.ActiveCommands+` AND action = 'schedule.fire'`, agentNo)
 }
 
 // declaredEngines lists what was declared of one agent, or of all of the project when agentNo is 0.

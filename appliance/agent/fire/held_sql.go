@@ -28,12 +28,10 @@ func selectOnHold(tx store.Reader) ([]held.Item, error) {
 }
 
 func countOnHold(tx store.Reader, scheduleNo int64) (n int, err error) {
-	err = tx.QueryRow(`SELECT count(*) FROM pending_fires WHERE schedule_no = ? AND on_hold`, scheduleNo).Scan(&n)
-	return n, err
+	return store.Scalar[int](tx, `SELECT count(*) FROM pending_fires WHERE schedule_no = ? AND on_hold`, scheduleNo)
 }
 
 // isBeforeRestore reports whether the database has lost some of what happened after the time.
 func isBeforeRestore(tx store.Reader, at time.Time) (before bool, err error) {
-	err = tx.QueryRow(`SELECT coalesce(? < `+held.SQLLostUntil+`, 0)`, at).Scan(&before)
-	return before, err
+	return store.Scalar[bool](tx, `SELECT coalesce(? < `+held.SQLLostUntil+`, 0)`, at)
 }

@@ -57,10 +57,9 @@ const sqlEndedRuns = selectEnded + whereMissing + ` AND f.schedule_no = ?1
 // searchFrom returns when the oldest run was made that can have ended since the time. Runs expire in order, but how long they have
 // waited by then depends on a setting, and on how long the server was stopped.
 func searchFrom(tx store.Reader, since time.Time) (from time.Time, err error) {
-	err = tx.QueryRow(`SELECT min(?2, coalesce((SELECT fired_at FROM fires INDEXED BY fires_expired
+	return store.Scalar[time.Time](tx, `SELECT min(?2, coalesce((SELECT fired_at FROM fires INDEXED BY fires_expired
 		WHERE error_code = '`+CodeExpired+`' AND finished_at >= ?1 ORDER BY finished_at, fired_at LIMIT 1), ?2))`,
-		since, since.Add(-longestWait)).Scan(&from)
-	return from, err
+		since, since.Add(-longestWait))
 }
 
 // endedRuns returns the schedule's missing runs since the time and, where every run counts, its successful triggers, in the order in
@@ -100,12 +99,10 @@ func mayLackRunFrom(tx store.Reader, scheduleNo int64, from time.Time) (may bool
 	if from.Before(earliest) {
 		from = earliest
 	}
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM fires f INDEXED BY fires_of_schedule_by_status`+whereMissing+`
-		AND f.schedule_no = ?1)`, scheduleNo, since, from).Scan(&may)
-	return may, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM fires f INDEXED BY fires_of_schedule_by_status`+whereMissing+`
+		AND f.schedule_no = ?1)`, scheduleNo, since, from)
 }
 
 func isMissing(tx store.Reader, fireNo int64) (is bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM fires f`+joinRun+` WHERE f.fire_no = ? AND `+sqlMissing+`)`, fireNo).Scan(&is)
-	return is, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM fires f`+joinRun+` WHERE f.fire_no = ? AND `+sqlMissing+`)`, fireNo)
 }

@@ -27,7 +27,6 @@ func selectGaps(tx store.Reader, projectNo int64, since time.Time) ([]gap, error
 
 // hasRunAfter reports whether a run that was due after the time has been submitted, or is on its way.
 func hasRunAfter(tx store.Reader, scheduleNo int64, slot time.Time) (has bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM fires INDEXED BY fires_of_schedule_by_status WHERE schedule_no = ?1
-		AND status IN ('buffered', 'delivered', 'acked_success') AND fired_at > ?2 AND scheduled_for > ?2)`, scheduleNo, slot).Scan(&has)
-	return has, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM fires INDEXED BY fires_of_schedule_by_status WHERE schedule_no = ?1
+		AND status IN ('buffered', 'delivered', 'acked_success') AND fired_at > ?2 AND scheduled_for > ?2)`, scheduleNo, slot)
 }

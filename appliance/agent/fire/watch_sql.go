@@ -58,13 +58,11 @@ func lastSubmission(tx store.Reader, s *schedule.Schedule) (last submission, err
 }
 
 func projectSlug(tx store.Reader, projectNo int64) (slug string, err error) {
-	err = tx.QueryRow(`SELECT slug FROM projects WHERE project_no = ?`, projectNo).Scan(&slug)
-	return slug, err
+	return store.Scalar[string](tx, `SELECT slug FROM projects WHERE project_no = ?`, projectNo)
 }
 
 func newestTaskNo(tx store.Reader) (no int64, err error) {
-	err = tx.QueryRow(`SELECT coalesce(max(task_no), 0) FROM tasks`).Scan(&no)
-	return no, err
+	return store.Scalar[int64](tx, `SELECT coalesce(max(task_no), 0) FROM tasks`)
 }
 
 // tasksNamed returns the tasks in (after, upTo] that have one of the names, in the order of their arrival.
@@ -93,8 +91,7 @@ func insertForeignRun(tx *store.Tx, s *schedule.Schedule, id uuid.UUID, t sighti
 
 // anyWorkerReports tells whether a run of the schedule would probably be heard of: its engine has a task, or a worker with an agent.
 func anyWorkerReports(tx store.Reader, s *schedule.Schedule) (reports bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM tasks WHERE project_no = ?1 AND engine = ?2)
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM tasks WHERE project_no = ?1 AND engine = ?2)
 		OR EXISTS (SELECT 1 FROM workers WHERE project_no = ?1 AND engine = ?2 AND offline_since IS NULL AND (slot_no IS NOT NULL OR by_stream))`,
-		s.ProjectNo, s.Engine).Scan(&reports)
-	return reports, err
+		s.ProjectNo, s.Engine)
 }

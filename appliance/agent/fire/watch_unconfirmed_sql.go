@@ -33,10 +33,9 @@ func hasRun(tx store.Reader, t sighting) (found bool, err error) {
 
 // awaitsResults reports whether a run of the task that was issued before it was stored has no result yet.
 func awaitsResults(tx store.Reader, t sighting) (found bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM commands INDEXED BY commands_open WHERE `+command.ActiveCommands+`
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM commands INDEXED BY commands_open WHERE `+command.ActiveCommands+`
 		AND action = ? AND project_no = ? AND issued_at <= ? AND payload ->> 'task_name' = ?)`,
-		actionFire, t.projectNo, t.storedAt, t.name).Scan(&found)
-	return found, err
+		actionFire, t.projectNo, t.storedAt, t.name)
 }
 
 // setLikelyTask notes the task that an unconfirmed run has probably submitted.

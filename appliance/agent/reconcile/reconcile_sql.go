@@ -82,15 +82,13 @@ func setReconcileWait(tx *store.Tx, taskNo int64, w wait) error {
 
 // latestProbe finds the last question about a target that went to the probe's agent since the time and has not failed; 0 if there is none.
 func latestProbe(tx store.Reader, probe command.Command, target string, since time.Time) (no int64, err error) {
-	err = tx.QueryRow(`SELECT coalesce(max(command_no), 0) FROM (SELECT command_no, agent_no, action, target_id, status, issued_at FROM commands
+	return store.Scalar[int64](tx, `SELECT coalesce(max(command_no), 0) FROM (SELECT command_no, agent_no, action, target_id, status, issued_at FROM commands
 		WHERE project_no = ? ORDER BY command_no DESC LIMIT 5000) WHERE action = 'reconcile_task' AND agent_no = ? AND target_id = ?
-		AND issued_at > ? AND status IN ('pending', 'dispatched', 'completed')`, probe.ProjectNo, probe.AgentNo, target, since).Scan(&no)
-	return no, err
+		AND issued_at > ? AND status IN ('pending', 'dispatched', 'completed')`, probe.ProjectNo, probe.AgentNo, target, since)
 }
 
 // wasCancelled reports whether an agent has cancelled the task.
 func wasCancelled(tx store.Reader, projectNo int64, engine, taskID string) (found bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM commands INDEXED BY commands_cancels WHERE project_no = ? AND action = 'cancel_task'
-AND target_id = ? AND status = 'completed')`, projectNo, engine+":"+taskID).Scan(&found)
-	return found, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM commands INDEXED BY commands_cancels WHERE project_no = ? AND action = 'cancel_task'
+AND target_id = ? AND status = 'completed')`, projectNo, engine+":"+taskID)
 }

@@ -35,9 +35,8 @@ func scanSpan(row *store.Row) (s span, err error) {
 
 // downtimeMatters reports whether an agent is away, or was when the server stopped.
 func downtimeMatters(tx store.Reader) (matters bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM agents WHERE state = 'offline' AND revoked_at IS NULL)
-OR EXISTS (SELECT 1 FROM server_downtimes WHERE until IS NULL)`).Scan(&matters)
-	return matters, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM agents WHERE state = 'offline' AND revoked_at IS NULL)
+OR EXISTS (SELECT 1 FROM server_downtimes WHERE until IS NULL)`)
 }
 
 func beginDowntime(tx *store.Tx) error {
@@ -60,8 +59,7 @@ const (
 )
 
 func anyAbsenceBefore(tx store.Reader, before time.Time) (found bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (`+sqlOldAbsences+`) OR EXISTS (SELECT 1`+sqlOldDowntimes+`)`, before, 1).Scan(&found)
-	return found, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (`+sqlOldAbsences+`) OR EXISTS (SELECT 1`+sqlOldDowntimes+`)`, before, 1)
 }
 
 func deleteAbsencesBefore(tx *store.Tx, before time.Time, limit int) (int, error) {

@@ -28,8 +28,7 @@ WHERE run_no = ?`, tx.Now(), no)
 }
 
 func wasReleased(tx store.Reader, no int64) (released bool, err error) {
-	err = tx.QueryRow(`SELECT released FROM automation_runs WHERE run_no = ?`, no).Scan(&released)
-	return released, err
+	return store.Scalar[bool](tx, `SELECT released FROM automation_runs WHERE run_no = ?`, no)
 }
 
 func heldRun(tx store.Reader, no int64) (Run, bool, error) {

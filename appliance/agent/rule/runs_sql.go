@@ -75,13 +75,11 @@ func runsQuery(projectNo, ruleNo int64, state string, page agent.Page) (string, 
 }
 
 func nextDue(tx store.Reader) (at time.Time, err error) {
-	err = tx.QueryRow(`SELECT min(due_at) FROM automation_runs WHERE due_at IS NOT NULL AND NOT on_hold`).Scan(&at)
-	return at, err
+	return store.Scalar[time.Time](tx, `SELECT min(due_at) FROM automation_runs WHERE due_at IS NOT NULL AND NOT on_hold`)
 }
 
 func lastRunAt(tx store.Reader, ruleNo int64) (at time.Time, err error) {
-	err = tx.QueryRow(`SELECT max(created_at) FROM automation_runs WHERE rule_no = ?`, ruleNo).Scan(&at)
-	return at, err
+	return store.Scalar[time.Time](tx, `SELECT max(created_at) FROM automation_runs WHERE rule_no = ?`, ruleNo)
 }
 
 // freeSkips is how many skipped runs an hour cost no budget. Without a bound, a flood of failures that need no retry would make a run
@@ -97,14 +95,12 @@ func admittedSince(tx store.Reader, ruleNo int64, since time.Time) (n int, err e
 
 // waitingBefore counts the runs from before the time that have yet to act.
 func waitingBefore(tx store.Reader, ruleNo int64, before time.Time) (n int, err error) {
-	err = tx.QueryRow(`SELECT count(*) FROM automation_runs INDEXED BY automation_runs_due
-WHERE due_at IS NOT NULL AND rule_no = ? AND state = 'waiting' AND created_at <= ?`, ruleNo, before).Scan(&n)
-	return n, err
+	return store.Scalar[int](tx, `SELECT count(*) FROM automation_runs INDEXED BY automation_runs_due
+WHERE due_at IS NOT NULL AND rule_no = ? AND state = 'waiting' AND created_at <= ?`, ruleNo, before)
 }
 
 func actedSince(tx store.Reader, ruleNo int64, since time.Time) (n int, err error) {
-	err = tx.QueryRow(sqlActed, ruleNo, since).Scan(&n)
-	return n, err
+	return store.Scalar[int](tx, sqlActed, ruleNo, since)
 }
 
 // budgetFreeAt is since or from when the rule's budget has room for an action.
@@ -137,9 +133,8 @@ ended_at = ? WHERE run_no = ?`, u.Target, u.depth, u.step, u.repeats, u.State, u
 
 // countEndedAlike counts the rule's runs for the same subject that have ended since then, with an outcome that ends in the text.
 func countEndedAlike(tx store.Reader, u *Run, text string, since time.Time) (n int, err error) {
-	err = tx.QueryRow(`SELECT count(*) FROM automation_runs WHERE rule_no = ?1 AND subject = ?2 AND ended_at >= ?3
-AND substr(outcome, -length(?4)) = ?4`, u.RuleNo, u.Subject, since, text).Scan(&n)
-	return n, err
+	return store.Scalar[int](tx, `SELECT count(*) FROM automation_runs WHERE rule_no = ?1 AND subject = ?2 AND ended_at >= ?3
+AND substr(outcome, -length(?4)) = ?4`, u.RuleNo, u.Subject, since, text)
 }
 
 func linkCommand(tx *store.Tx, runNo, commandNo int64) error {
@@ -147,9 +142,8 @@ func linkCommand(tx *store.Tx, runNo, commandNo int64) error {
 }
 
 func commandsOf(tx store.Reader, runNo int64, action string) (n int, err error) {
-	err = tx.QueryRow(`SELECT count(*) FROM automation_commands CROSS JOIN commands USING (command_no) WHERE run_no = ? AND action = ?`,
-		runNo, action).Scan(&n)
-	return n, err
+	return store.Scalar[int](tx, `SELECT count(*) FROM automation_commands CROSS JOIN commands USING (command_no) WHERE run_no = ? AND action = ?`,
+		runNo, action)
 }
 
 // makeDue brings the open run of a command forward.
@@ -167,8 +161,7 @@ const (
 )
 
 func anythingBefore(tx store.Reader, before time.Time) (found bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (`+sqlOldRuns+`) OR EXISTS (SELECT 1`+sqlOldWatches+`)`, before, pruneBatch).Scan(&found)
-	return found, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (`+sqlOldRuns+`) OR EXISTS (SELECT 1`+sqlOldWatches+`)`, before, pruneBatch)
 }
 
 func deleteBefore(tx *store.Tx, before time.Time, limit int) (int, error) {

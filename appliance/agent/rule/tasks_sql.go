@@ -37,8 +37,7 @@ AND (payload ->> 'task_id' = ?4 OR ?5 IN ('', payload ->> 'task_name')))`
 // retryUnanswered reports whether a retry is still open that an agent took before the run's failure, and so may have led to it.
 // One that is dated in the future was taken before the clock was set back.
 func retryUnanswered(tx store.Reader, u *Run) (open bool, err error) {
-	err = tx.QueryRow(sqlRetryUnanswered, u.ProjectNo, u.Engine, u.CreatedAt, u.Target, u.Subject, tx.Now()).Scan(&open)
-	return open, err
+	return store.Scalar[bool](tx, sqlRetryUnanswered, u.ProjectNo, u.Engine, u.CreatedAt, u.Target, u.Subject, tx.Now())
 }
 
 const sqlLastStep = `SELECT coalesce(max(run_no), 0), coalesce(step, 0) FROM automation_runs WHERE project_no = ? AND engine = ? AND target = ?
@@ -78,8 +77,7 @@ AND t.engine = u.engine AND t.task_id = u.target WHERE u.run_no = ? AND u.failed
 	if err != nil {
 		return false, err
 	}
-	err = tx.QueryRow(sqlQueuedAnew, runNo, taskNo, failedAt, packed).Scan(&anew)
-	return anew, err
+	return store.Scalar[bool](tx, sqlQueuedAnew, runNo, taskNo, failedAt, packed)
 }
 
 const sqlStepOfUnanswered = `SELECT coalesce(max(u.step), 0) FROM automation_rules r CROSS JOIN automation_runs u ON u.rule_no = r.rule_no
@@ -90,8 +88,7 @@ AND (c.status IN ('timeout', 'cancelled') OR iif(json_valid(c.result), c.result 
 // stepOfUnanswered is the highest number of a retry of such a task, in the hour before the run, that an agent took and never answered,
 // or of which it cannot tell whether its broker has it.
 func stepOfUnanswered(tx store.Reader, u *Run) (n int, err error) {
-	err = tx.QueryRow(sqlStepOfUnanswered, u.ProjectNo, u.CreatedAt.Add(-time.Hour), u.CreatedAt, u.Engine, u.Subject).Scan(&n)
-	return n, err
+	return store.Scalar[int](tx, sqlStepOfUnanswered, u.ProjectNo, u.CreatedAt.Add(-time.Hour), u.CreatedAt, u.Engine, u.Subject)
 }
 
 // poolsOf lists the pools that take from the run's queue, the smallest first. What rules have asked for since the time counts as

@@ -22,9 +22,8 @@ func takeSnapshotRows(tx *store.Tx, from agent.Peer, at time.Time, snapshotID st
 
 // schedulerAllowed applies the project's list of schedulers (agents A.1).
 func schedulerAllowed(tx store.Reader, projectNo int64, scheduler string) (ok bool, err error) {
-	err = tx.QueryRow(`SELECT allowed_schedulers IS NULL OR ? IN (SELECT value FROM json_each(allowed_schedulers)) FROM projects
-		WHERE project_no = ?`, scheduler, projectNo).Scan(&ok)
-	return ok, err
+	return store.Scalar[bool](tx, `SELECT allowed_schedulers IS NULL OR ? IN (SELECT value FROM json_each(allowed_schedulers)) FROM projects
+		WHERE project_no = ?`, scheduler, projectNo)
 }
 
 func setReporter(tx *store.Tx, no int64, from agent.Peer) error {

@@ -142,8 +142,7 @@ func schedulesDue(tx store.Reader, q DueQuery) ([]Due, error) {
 
 // scheduleNextRun returns the earliest next slot that lies after the time; the zero time when there is none.
 func scheduleNextRun(tx store.Reader, after time.Time) (at time.Time, err error) {
-	err = tx.QueryRow(`SELECT min(next_run_at) FROM schedules WHERE next_run_at > ?`, after).Scan(&at)
-	return at, err
+	return store.Scalar[time.Time](tx, `SELECT min(next_run_at) FROM schedules WHERE next_run_at > ?`, after)
 }
 
 // schedulesAhead returns enabled schedules of ours that are decided beyond the time. It reads every schedule: it is for the
@@ -155,8 +154,7 @@ func schedulesAhead(tx store.Reader, beyond time.Time, aboveNo int64, limit int)
 
 // scheduleMissed returns how many slots of a schedule were passed over since the time.
 func scheduleMissed(tx store.Reader, scheduleNo int64, since time.Time) (n int64, err error) {
-	err = tx.QueryRow(`SELECT coalesce(sum(slots), 0) FROM schedule_misfires WHERE schedule_no = ? AND at >= ?`, scheduleNo, since).Scan(&n)
-	return n, err
+	return store.Scalar[int64](tx, `SELECT coalesce(sum(slots), 0) FROM schedule_misfires WHERE schedule_no = ? AND at >= ?`, scheduleNo, since)
 }
 
 // scheduleMisfires returns the newest misfires of a schedule, newest first.

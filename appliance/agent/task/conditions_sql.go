@@ -100,6 +100,5 @@ const SQLIsExpired = `coalesce(` + sqlExpired + `, 0)`
 
 // SelectExpired reports whether the task was revoked because it expired; nil when no event says.
 func SelectExpired(tx store.Reader, taskNo int64) (expired *bool, err error) {
-	err = tx.QueryRow(`SELECT `+sqlExpired+` FROM tasks t WHERE t.task_no = ?`, taskNo).Scan(&expired)
-	return expired, err
+	return store.Scalar[*bool](tx, `SELECT `+sqlExpired+` FROM tasks t WHERE t.task_no = ?`, taskNo)
 }

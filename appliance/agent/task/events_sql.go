@@ -17,8 +17,7 @@ UNION ALL SELECT min(second) * 1000000 FROM event_block_seconds WHERE project_no
 
 // FirstEventAt is the time of the project's oldest event; zero when it has none.
 func FirstEventAt(tx store.Reader, projectNo int64) (at time.Time, err error) {
-	err = tx.QueryRow(sqlFirstEventAt, projectNo).Scan(&at)
-	return at, err
+	return store.Scalar[time.Time](tx, sqlFirstEventAt, projectNo)
 }
 
 const sqlRetention = `SELECT project_no, iif(retention_follows_server, 0, retention_days) FROM projects ORDER BY project_no`

@@ -21,8 +21,7 @@ func appendJournal(tx *store.Tx, projectNo int64, j *Journal) error {
 }
 
 func anyJournal(tx store.Reader) (found bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM trend_journal)`).Scan(&found)
-	return found, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM trend_journal)`)
 }
 
 func eachJournalRow(tx store.Reader, fn func(no, projectNo int64, entries []byte) error) error {
@@ -39,8 +38,7 @@ func eachJournalRow(tx store.Reader, fn func(no, projectNo int64, entries []byte
 // journalOfProject returns the project's entries in one piece: small batches leave thousands of rows, and a row costs more
 // than its entries.
 func journalOfProject(tx store.Reader, projectNo int64) (entries []byte, err error) {
-	err = tx.QueryRow(`SELECT CAST(group_concat(entries, '') AS BLOB) FROM trend_journal WHERE project_no = ?`, projectNo).Scan(&entries)
-	return entries, err
+	return store.Scalar[[]byte](tx, `SELECT CAST(group_concat(entries, '') AS BLOB) FROM trend_journal WHERE project_no = ?`, projectNo)
 }
 
 func deleteJournal(tx *store.Tx, through int64) error {
@@ -78,15 +76,13 @@ func selectBuckets(tx store.Reader, projectNo int64, by Dimension, w Window) ([]
 
 // countedSince returns the zero time when everything since from is counted.
 func countedSince(tx store.Reader, projectNo int64, from time.Time) (at time.Time, err error) {
-	err = tx.QueryRow(`SELECT max(counted_since) FROM trend_starts WHERE project_no = ? AND counted_since >= ?`, projectNo, from).Scan(&at)
-	return at, err
+	return store.Scalar[time.Time](tx, `SELECT max(counted_since) FROM trend_starts WHERE project_no = ? AND counted_since >= ?`, projectNo, from)
 }
 
 const sqlExpired = `SELECT bucket_no FROM trend_buckets WHERE seconds = ? AND starts_at < ?`
 
 func anyExpired(tx store.Reader, t tier) (found bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (`+sqlExpired+`)`, seconds(t.width), t.oldest(tx.Now())).Scan(&found)
-	return found, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (`+sqlExpired+`)`, seconds(t.width), t.oldest(tx.Now()))
 }
 
 func deleteExpired(tx *store.Tx, t tier, limit int) (int, error) {

@@ -40,6 +40,5 @@ func selectBtrees(tx store.Reader) ([]btree, error) {
 
 // selectPage returns nil beyond the end of the file.
 func selectPage(tx store.Reader, no int64) (page []byte, err error) {
-	err = tx.QueryRow(`SELECT (SELECT data FROM sqlite_dbpage WHERE pgno = ?)`, no).Scan(&page)
-	return page, err
+	return store.Scalar[[]byte](tx, `SELECT (SELECT data FROM sqlite_dbpage WHERE pgno = ?)`, no)
 }

@@ -21,8 +21,7 @@ type former struct {
 }
 
 func selectLastAudited(tx store.Reader) (at time.Time, err error) {
-	err = tx.QueryRow(`SELECT max(occurred_at) FROM main.audit_log`).Scan(&at)
-	return at, err
+	return store.Scalar[time.Time](tx, `SELECT max(occurred_at) FROM main.audit_log`)
 }
 
 // readFormer finds where the two databases part by their audit chains. Messages have no audit rows, so the last one is compared too.

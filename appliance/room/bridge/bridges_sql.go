@@ -85,8 +85,7 @@ func setBehind(tx *store.Tx, b Bridge, behind bool) error {
 }
 
 func isBehind(tx store.Reader, bridgeNo int64) (behind bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM bridges WHERE bridge_no = ? AND is_behind)`, bridgeNo).Scan(&behind)
-	return behind, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM bridges WHERE bridge_no = ? AND is_behind)`, bridgeNo)
 }
 
 func putPair(tx *store.Tx, bridgeNo, roomNo int64, c chat.Channel) error {
@@ -160,8 +159,7 @@ func countReplayed(tx *store.Tx, pairNo int64) error {
 
 // wasRestored reports whether the pair has ever been through a restore or a takeover.
 func wasRestored(tx store.Reader, pairNo int64) (restored bool, err error) {
-	err = tx.QueryRow(`SELECT doubt_until IS NOT NULL FROM bridge_pairs WHERE pair_no = ?`, pairNo).Scan(&restored)
-	return restored, err
+	return store.Scalar[bool](tx, `SELECT doubt_until IS NOT NULL FROM bridge_pairs WHERE pair_no = ?`, pairNo)
 }
 
 func endReplay(tx *store.Tx, pairNo int64) (replayed int, err error) {

@@ -31,7 +31,6 @@ func selectFiles(tx store.Reader, p Pair, id string) ([]copiedFile, error) {
 }
 
 func hasFiles(tx store.Reader, p Pair, messageID string) (has bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM bridge_messages INDEXED BY bridge_messages_root
-		WHERE bridge_no = ? AND channel_id = ? AND root_id = ? AND part = ?)`, p.bridgeNo, p.Channel.ID, messageID, filePart).Scan(&has)
-	return has, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM bridge_messages INDEXED BY bridge_messages_root
+		WHERE bridge_no = ? AND channel_id = ? AND root_id = ? AND part = ?)`, p.bridgeNo, p.Channel.ID, messageID, filePart)
 }

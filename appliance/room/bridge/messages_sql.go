@@ -76,10 +76,9 @@ func selectOriginal(tx store.Reader, p Pair, itemNo int64) (message, error) {
 
 // isInFormerChannel reports whether an item has a copy in a channel that its room is not paired with.
 func isInFormerChannel(tx store.Reader, it room.Item) (is bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM bridge_messages m INDEXED BY bridge_messages_item WHERE m.item_no = ? AND NOT m.is_deleted
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM bridge_messages m INDEXED BY bridge_messages_item WHERE m.item_no = ? AND NOT m.is_deleted
 		AND NOT EXISTS (SELECT 1 FROM bridge_pairs p WHERE p.room_no = ? AND p.bridge_no = m.bridge_no AND p.channel_id = m.channel_id))`,
-		it.No, it.RoomNo).Scan(&is)
-	return is, err
+		it.No, it.RoomNo)
 }
 
 // selectRecent lists the channel's messages that the room still has, newest first.
@@ -129,9 +128,8 @@ func selectEntries(tx store.Reader, itemNo int64) ([]entry, error) {
 }
 
 func countAhead(tx store.Reader, pairNo, entryNo int64) (n int, err error) {
-	err = tx.QueryRow(`SELECT count(*) FROM bridge_outbox WHERE pair_no = ? AND rejection = '' AND action <> 'status' AND entry_no < ?`,
-		pairNo, entryNo).Scan(&n)
-	return n, err
+	return store.Scalar[int](tx, `SELECT count(*) FROM bridge_outbox WHERE pair_no = ? AND rejection = '' AND action <> 'status' AND entry_no < ?`,
+		pairNo, entryNo)
 }
 
 func insertEntry(tx *store.Tx, pairNo int64, e entry) error {

@@ -8,9 +8,8 @@ import (
 
 // isCutOffBy reports whether a room is paired by the bridge, and cannot reach its channel.
 func isCutOffBy(tx store.Reader, roomNo int64, bridgeID uuid.UUID) (is bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM bridge_pairs p CROSS JOIN bridges b USING (bridge_no)
-		WHERE p.room_no = ? AND b.id = ? AND (p.error <> '' OR b.error <> ''))`, roomNo, bridgeID).Scan(&is)
-	return is, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM bridge_pairs p CROSS JOIN bridges b USING (bridge_no)
+		WHERE p.room_no = ? AND b.id = ? AND (p.error <> '' OR b.error <> ''))`, roomNo, bridgeID)
 }
 
 // deleteLoneSend gives up sending an item, even after an attempt, unless replies need it as their root.

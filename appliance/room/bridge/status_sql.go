@@ -21,9 +21,8 @@ func selectStatusEntries(tx store.Reader, orderID uuid.UUID) (queued, attempted 
 
 // selectLastStatusEntry returns 0 if no status waits after an entry.
 func selectLastStatusEntry(tx store.Reader, pairNo, afterNo int64) (no int64, err error) {
-	err = tx.QueryRow(`SELECT coalesce(max(entry_no), 0) FROM bridge_outbox WHERE pair_no = ? AND rejection = '' AND entry_no > ?
-		AND action = 'status'`, pairNo, afterNo).Scan(&no)
-	return no, err
+	return store.Scalar[int64](tx, `SELECT coalesce(max(entry_no), 0) FROM bridge_outbox WHERE pair_no = ? AND rejection = '' AND entry_no > ?
+		AND action = 'status'`, pairNo, afterNo)
 }
 
 // selectWatchedOrders lists a room's running orders, and the queued ones that have a status message.
@@ -33,9 +32,8 @@ func selectWatchedOrders(tx store.Reader, p Pair) ([]uuid.UUID, error) {
 }
 
 func hasNoticeSince(tx store.Reader, threadNo int64, since time.Time) (has bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_items WHERE thread_root_no = ? AND automatic AND created_at >= ?)`,
-		threadNo, since).Scan(&has)
-	return has, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM room_items WHERE thread_root_no = ? AND automatic AND created_at >= ?)`,
+		threadNo, since)
 }
 
 // selectLastOrderOf finds the last order of a thread, preferably one of which the item is the message or the notice; uuid.Nil if

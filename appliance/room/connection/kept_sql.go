@@ -22,8 +22,7 @@ func keptConnections(tx store.Reader) ([]KeptRow, error) {
 
 // keptRoleExists reports whether the room has a role of exactly this name.
 func keptRoleExists(tx store.Reader, roomNo int64, name string) (exists bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_roles WHERE room_no = ? AND name = ? COLLATE BINARY)`, roomNo, name).Scan(&exists)
-	return exists, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM room_roles WHERE room_no = ? AND name = ? COLLATE BINARY)`, roomNo, name)
 }
 
 // keepConnections replaces the agent's row. It does nothing for an agent that was deleted.

@@ -13,9 +13,7 @@ import (
 
 // agentIn reports whether the agent is a member.
 func agentIn(tx store.Reader, roomNo, agentNo int64) (in bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_members WHERE room_no = ? AND room_agent_no = ?)`, roomNo, agentNo).
-		Scan(&in)
-	return in, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM room_members WHERE room_no = ? AND room_agent_no = ?)`, roomNo, agentNo)
 }
 
 const memberColumns = identity.AgentColumns + `, coalesce(m.alias, ''), m.listening, m.joined_position, m.joined_at`
@@ -69,8 +67,7 @@ func namesIn(tx store.Reader, roomNo int64, text string) (named, aliased string,
 
 // countMembers counts the agents of the room.
 func countMembers(tx store.Reader, roomNo int64) (n int, err error) {
-	err = tx.QueryRow(`SELECT count(*) FROM room_members WHERE room_no = ?`, roomNo).Scan(&n)
-	return n, err
+	return store.Scalar[int](tx, `SELECT count(*) FROM room_members WHERE room_no = ?`, roomNo)
 }
 
 // managerSQL holds when member m, who is person p, manages the room. A guest's flag has no effect until they are promoted.

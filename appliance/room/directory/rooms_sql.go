@@ -186,9 +186,8 @@ func selectGroups(tx store.Reader) ([]Group, error) {
 
 // groupDepth counts a group and those above it.
 func groupDepth(tx store.Reader, no int64) (n int, err error) {
-	err = tx.QueryRow(`WITH RECURSIVE up (group_no) AS (SELECT ? UNION SELECT parent_no FROM room_groups, up
-		WHERE room_group_no = group_no) SELECT count(group_no) FROM up`, no).Scan(&n)
-	return n, err
+	return store.Scalar[int](tx, `WITH RECURSIVE up (group_no) AS (SELECT ? UNION SELECT parent_no FROM room_groups, up
+		WHERE room_group_no = group_no) SELECT count(group_no) FROM up`, no)
 }
 
 // insertGroup stores a group and returns its number.
@@ -199,7 +198,6 @@ func insertGroup(tx *store.Tx, g Group) (int64, error) {
 }
 
 func seesRoomNamed(tx store.Reader, by room.Actor, name string) (sees bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM rooms r WHERE `+room.VisibleSQL+` AND r.name = ? AND NOT r.chat AND r.deleted_at IS NULL)`,
-		append(room.VisibleArgs(by), name)...).Scan(&sees)
-	return sees, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM rooms r WHERE `+room.VisibleSQL+` AND r.name = ? AND NOT r.chat AND r.deleted_at IS NULL)`,
+		append(room.VisibleArgs(by), name)...)
 }

@@ -147,8 +147,7 @@ func selectDocuments(tx store.Reader, roomNo int64) ([]Document, error) {
 
 // countDocuments counts the documents of the room.
 func countDocuments(tx store.Reader, roomNo int64) (n int, err error) {
-	err = tx.QueryRow(`SELECT count(*) FROM room_documents WHERE room_no = ?`, roomNo).Scan(&n)
-	return n, err
+	return store.Scalar[int](tx, `SELECT count(*) FROM room_documents WHERE room_no = ?`, roomNo)
 }
 
 // insertDocument stores a document.

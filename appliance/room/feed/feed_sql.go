@@ -263,7 +263,6 @@ func BeginNumbers(tx *store.Tx, agentNo int64, name string) error {
 }
 
 func selectLastUnaddressed(tx store.Reader, agentNo, roomNo, beforeItemNo int64) (sequence int64, err error) {
-	err = tx.QueryRow(`SELECT coalesce(max(sequence), 0) FROM room_events_unrolled
-		WHERE room_agent_no = ? AND room_no = ? AND item_no < ? AND kind = 1 AND flag = 0`, agentNo, roomNo, beforeItemNo).Scan(&sequence)
-	return sequence, err
+	return store.Scalar[int64](tx, `SELECT coalesce(max(sequence), 0) FROM room_events_unrolled
+		WHERE room_agent_no = ? AND room_no = ? AND item_no < ? AND kind = 1 AND flag = 0`, agentNo, roomNo, beforeItemNo)
 }

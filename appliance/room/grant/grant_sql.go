@@ -35,8 +35,7 @@ func selectInForce(tx store.Reader, agentNo int64) ([]Grant, error) {
 }
 
 func isMember(tx store.Reader, roomNo, agentNo int64) (in bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_members WHERE room_no = ? AND room_agent_no = ?)`, roomNo, agentNo).Scan(&in)
-	return in, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM room_members WHERE room_no = ? AND room_agent_no = ?)`, roomNo, agentNo)
 }
 
 func insertGrant(tx *store.Tx, agentNo int64, g Grant) error {

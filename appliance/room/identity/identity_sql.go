@@ -394,7 +394,6 @@ func deleteAgent(tx *store.Tx, agentNo int64) error {
 
 // hasKeyLike reports whether a key that is not revoked has the same kind, label and owner.
 func hasKeyLike(tx store.Reader, k Key) (has bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM registration_keys WHERE revoked_at IS NULL AND kind = ? AND label = ? AND person_no = ?)`,
-		string(k.Kind), k.Label, k.PersonNo).Scan(&has)
-	return has, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM registration_keys WHERE revoked_at IS NULL AND kind = ? AND label = ? AND person_no = ?)`,
+		string(k.Kind), k.Label, k.PersonNo)
 }

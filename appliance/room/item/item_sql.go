@@ -77,12 +77,11 @@ func ByRequest(tx store.Reader, roomNo int64, kind room.ActorKind, no int64, req
 
 // RoomOfRequest finds the one of an agent's rooms in which it has used a request id; NotFound when there is none.
 func RoomOfRequest(tx store.Reader, agentNo int64, requestID string) (id uuid.UUID, err error) {
-	err = tx.QueryRow(`SELECT r.id FROM room_members m
+	return store.Scalar[uuid.UUID](tx, `SELECT r.id FROM room_members m
 		CROSS JOIN room_items i INDEXED BY room_items_request ON i.room_no = m.room_no
 		CROSS JOIN rooms r ON r.room_no = i.room_no
 		WHERE m.room_agent_no = ?1 AND i.sender_kind = 'agent' AND i.sender_no = ?1 AND i.request_id = ?2
-		AND r.deleted_at IS NULL LIMIT 1`, agentNo, requestID).Scan(&id)
-	return id, err
+		AND r.deleted_at IS NULL LIMIT 1`, agentNo, requestID)
 }
 
 // After returns items of a room above a position, oldest first.
@@ -114,9 +113,7 @@ func ByNos(tx store.Reader, nos []int64) ([]room.Item, error) {
 
 // TimeAt tells when the item at a position of a room was made.
 func TimeAt(tx store.Reader, roomNo, position int64) (time.Time, error) {
-	var at time.Time
-	err := tx.QueryRow(`SELECT created_at FROM room_items WHERE room_no = ? AND position = ?`, roomNo, position).Scan(&at)
-	return at, err
+	return store.Scalar[time.Time](tx, `SELECT created_at FROM room_items WHERE room_no = ? AND position = ?`, roomNo, position)
 }
 
 // Insert stores an item at its position, moves the end of the room's log there, and returns its number.
@@ -158,12 +155,10 @@ func PrecedingAgent(tx store.Reader, reply room.Item) (no int64, err error) {
 
 // Head is the position of a room's newest item, 0 for none. NotFound: there is no such room.
 func Head(tx store.Reader, roomNo int64) (position int64, err error) {
-	err = tx.QueryRow(`SELECT last_position FROM rooms WHERE room_no = ? AND deleted_at IS NULL`, roomNo).Scan(&position)
-	return position, err
+	return store.Scalar[int64](tx, `SELECT last_position FROM rooms WHERE room_no = ? AND deleted_at IS NULL`, roomNo)
 }
 
 // LastNo is the number of the newest item of all rooms, 0 for none.
 func LastNo(tx store.Reader) (no int64, err error) {
-	err = tx.QueryRow(`SELECT coalesce(max(item_no), 0) FROM room_items`).Scan(&no)
-	return no, err
+	return store.Scalar[int64](tx, `SELECT coalesce(max(item_no), 0) FROM room_items`)
 }

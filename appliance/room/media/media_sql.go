@@ -37,8 +37,7 @@ func selectMember(tx store.Reader, roomNo int64, kind room.ActorKind, no int64) 
 	} else if kind != room.KindAgent {
 		return false, nil
 	}
-	err = tx.QueryRow(query, roomNo, no).Scan(&in)
-	return in, err
+	return store.Scalar[bool](tx, query, roomNo, no)
 }
 
 // selectRecord finds a row of the room by its key; NotFound when there is none.
@@ -58,10 +57,9 @@ const mediaSoon = 2 * time.Minute
 // namedSoon reports whether a message made within a few minutes of the file names it; false decides nothing. It looks by ids,
 // which begin with their time.
 func namedSoon(tx store.Reader, m Record) (named bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_items
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM room_items
 		WHERE id >= ? AND id < ? AND +room_no = ? AND instr(attachments, ?) > 0)`,
-		idFloor(m.CreatedAt.Add(-time.Second)), idFloor(m.CreatedAt.Add(mediaSoon)), m.RoomNo, m.ID.String()).Scan(&named)
-	return named, err
+		idFloor(m.CreatedAt.Add(-time.Second)), idFloor(m.CreatedAt.Add(mediaSoon)), m.RoomNo, m.ID.String())
 }
 
 // idFloor is the lowest id made from t on.
@@ -85,8 +83,7 @@ func selectNamed(tx store.Reader, m Record, after int64, limit int) (found bool,
 
 // hasContent reports whether any row has the digest.
 func hasContent(tx store.Reader, digest [32]byte) (has bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_media WHERE sha256 = ?)`, digest[:]).Scan(&has)
-	return has, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM room_media WHERE sha256 = ?)`, digest[:])
 }
 
 // selectDigests is a page of all contents, in order.
@@ -96,8 +93,7 @@ func selectDigests(tx store.Reader, after []byte, limit int) ([][]byte, error) {
 
 // selectBytes sums the sizes of all contents, each once.
 func selectBytes(tx store.Reader) (n int64, err error) {
-	err = tx.QueryRow(`SELECT coalesce(sum(size), 0) FROM (SELECT max(size) AS size FROM room_media GROUP BY sha256)`).Scan(&n)
-	return n, err
+	return store.Scalar[int64](tx, `SELECT coalesce(sum(size), 0) FROM (SELECT max(size) AS size FROM room_media GROUP BY sha256)`)
 }
 
 // insertRecord stores a file.
@@ -131,6 +127,5 @@ func deleteUnlessNamed(tx *store.Tx, m Record) error {
 }
 
 func selectClosed(tx store.Reader, roomNo int64, by room.Actor) (closed bool, err error) {
-	err = tx.QueryRow(`SELECT NOT `+room.NotClosedSQL+` FROM rooms r WHERE r.room_no = ?`, by.PublicOnly, roomNo).Scan(&closed)
-	return closed, err
+	return store.Scalar[bool](tx, `SELECT NOT `+room.NotClosedSQL+` FROM rooms r WHERE r.room_no = ?`, by.PublicOnly, roomNo)
 }

@@ -13,8 +13,7 @@ func insertFileErasure(tx *store.Tx, itemNo int64, digest []byte) error {
 
 // selectLastErasure is 0 if none is due.
 func selectLastErasure(tx store.Reader) (no int64, err error) {
-	err = tx.QueryRow(`SELECT coalesce(max(erasure_no), 0) FROM room_erasures`).Scan(&no)
-	return no, err
+	return store.Scalar[int64](tx, `SELECT coalesce(max(erasure_no), 0) FROM room_erasures`)
 }
 
 func selectErasures(tx store.Reader, through int64) ([]erasure, error) {

@@ -13,9 +13,7 @@ import (
 
 // castRevision reads the revision that a cached cast is held against.
 func castRevision(tx store.Reader, roomNo int64) (int64, error) {
-	var revision int64
-	err := tx.QueryRow(`SELECT cast_revision FROM rooms WHERE room_no = ?`, roomNo).Scan(&revision)
-	return revision, err
+	return store.Scalar[int64](tx, `SELECT cast_revision FROM rooms WHERE room_no = ?`, roomNo)
 }
 
 // selectCast reads a room with its members and roles: only what the room's cast_revision covers, and what never changes.
@@ -102,9 +100,7 @@ func queryRoles(tx store.Reader, roomNo int64) ([]string, error) {
 
 // HasPerson reports whether the person is in the room.
 func HasPerson(tx store.Reader, roomNo, personNo int64) (bool, error) {
-	var in bool
-	err := tx.QueryRow(room.HasPersonSQL, roomNo, personNo).Scan(&in)
-	return in, err
+	return store.Scalar[bool](tx, room.HasPersonSQL, roomNo, personNo)
 }
 
 // People returns the names of the people in the room, by name.

@@ -12,9 +12,8 @@ import (
 
 // MessagesReadable reports whether a user may read the messages of a room.
 func MessagesReadable(tx store.Reader, by room.Actor, roomID uuid.UUID) (readable bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM rooms r WHERE r.id = ? AND r.deleted_at IS NULL AND `+room.MessagesReadableSQL+`)`,
-		roomID, by.PublicOnly, by.Admin, by.No).Scan(&readable)
-	return readable, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM rooms r WHERE r.id = ? AND r.deleted_at IS NULL AND `+room.MessagesReadableSQL+`)`,
+		roomID, by.PublicOnly, by.Admin, by.No)
 }
 
 // selectTopic finds a topic's first message. That is the root of its thread, unless it has joined another topic's.
@@ -33,14 +32,12 @@ func insertTopic(tx *store.Tx, first room.Item, topic string) error {
 }
 
 func beginsTopic(tx store.Reader, itemNo int64) (begins bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_topics WHERE item_no = ?)`, itemNo).Scan(&begins)
-	return begins, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM room_topics WHERE item_no = ?)`, itemNo)
 }
 
 func hasNotificationSince(tx store.Reader, threadNo int64, since time.Time) (has bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_items WHERE thread_root_no = ? AND created_at > ? AND sender_kind = 'platform'
-		AND request_id GLOB '`+notificationPrefix+`*')`, threadNo, since).Scan(&has)
-	return has, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM room_items WHERE thread_root_no = ? AND created_at > ? AND sender_kind = 'platform'
+		AND request_id GLOB '`+notificationPrefix+`*')`, threadNo, since)
 }
 
 // selectAnswered finds the message of the run in which an agent has posted a reply.
@@ -57,11 +54,10 @@ func selectAnswered(tx store.Reader, reply room.Item) (room.Item, error) {
 
 // followsOpenCard reports whether an item's thread has an open proposal from the last sameIncident before it.
 func followsOpenCard(tx store.Reader, it room.Item) (follows bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_proposals p INDEXED BY room_proposals_open
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM room_proposals p INDEXED BY room_proposals_open
 		CROSS JOIN room_items c ON c.item_no = p.item_no
 		WHERE p.state IN ('pending', 'running') AND c.thread_root_no = ? AND c.item_no < ? AND c.created_at > ?)`,
-		it.ThreadNo, it.No, it.At.Add(-sameIncident)).Scan(&follows)
-	return follows, err
+		it.ThreadNo, it.No, it.At.Add(-sameIncident))
 }
 
 // requestsTogether is how long further proposals in a thread count as part of a request that still waits.
@@ -73,13 +69,12 @@ func AsksForApproval(tx store.Reader, it room.Item) (asks bool, err error) {
 	if it.SenderKind != room.KindPlatform {
 		return false, nil
 	}
-	err = tx.QueryRow(`SELECT coalesce(min(coalesce(f.item_no, p.item_no)), 0) = ?1
+	return store.Scalar[bool](tx, `SELECT coalesce(min(coalesce(f.item_no, p.item_no)), 0) = ?1
 		OR EXISTS (SELECT 1 FROM room_questions WHERE item_no = ?1 AND state = 'pending') FROM room_proposals p INDEXED BY room_proposals_open
 		CROSS JOIN room_items c ON c.item_no = p.item_no
 		LEFT JOIN room_items f ON f.id = unhex(p.plan ->> 'first', '-') AND f.thread_root_no = c.thread_root_no
 		WHERE p.state IN ('pending', 'running') AND p.state = 'pending' AND c.thread_root_no = ?2 AND c.created_at > ?3`,
-		it.No, it.ThreadNo, it.At.Add(-requestsTogether)).Scan(&asks)
-	return asks, err
+		it.No, it.ThreadNo, it.At.Add(-requestsTogether))
 }
 
 // requestQuiet is how long the cards of one series count as a single request.
@@ -112,7 +107,6 @@ func clearCard(tx *store.Tx, itemNo int64) error {
 }
 
 func selectOutcomeID(tx store.Reader, card room.Item) (id uuid.UUID, err error) {
-	err = tx.QueryRow(`SELECT id FROM room_items WHERE room_no = ?1 AND sender_kind = 'platform' AND sender_no = 0
-		AND request_id > ?2 AND request_id < ?2 || '~' AND deleted_at IS NULL`, card.RoomNo, outcomePrefixOf(card.ID)).Scan(&id)
-	return id, err
+	return store.Scalar[uuid.UUID](tx, `SELECT id FROM room_items WHERE room_no = ?1 AND sender_kind = 'platform' AND sender_no = 0
+		AND request_id > ?2 AND request_id < ?2 || '~' AND deleted_at IS NULL`, card.RoomNo, outcomePrefixOf(card.ID))
 }

@@ -138,16 +138,14 @@ func selectQueueHead(tx store.Reader, agentNo int64, limit int) ([]order, error)
 
 // countQueued counts an agent's orders that wait for their turn, after one number and up to another.
 func countQueued(tx store.Reader, agentNo, afterNo, lastNo int64) (n int, err error) {
-	err = tx.QueryRow(`SELECT count(*) FROM room_orders INDEXED BY room_orders_queued
-		WHERE state = 'queued' AND room_agent_no = ? AND order_no > ? AND order_no <= ? AND hold = ''`, agentNo, afterNo, lastNo).Scan(&n)
-	return n, err
+	return store.Scalar[int](tx, `SELECT count(*) FROM room_orders INDEXED BY room_orders_queued
+		WHERE state = 'queued' AND room_agent_no = ? AND order_no > ? AND order_no <= ? AND hold = ''`, agentNo, afterNo, lastNo)
 }
 
 // hasOtherOrderInThread looks among the orders before one, for any other message than the given one.
 func hasOtherOrderInThread(tx store.Reader, threadNo, agentNo, messageNo, beforeNo int64) (has bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_orders WHERE thread_no = ? AND room_agent_no = ? AND message_no <> ?
-		AND order_no < ?)`, threadNo, agentNo, messageNo, beforeNo).Scan(&has)
-	return has, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM room_orders WHERE thread_no = ? AND room_agent_no = ? AND message_no <> ?
+		AND order_no < ?)`, threadNo, agentNo, messageNo, beforeNo)
 }
 
 // hadOpenOrder reports whether a person had an order to the agent that was open at a time, or is now. One that they have never
@@ -156,15 +154,13 @@ func hadOpenOrder(tx store.Reader, agentNo, personNo int64, at time.Time, text s
 	const candidates = `SELECT 1 FROM room_orders u INDEXED BY room_orders_by_requester CROSS JOIN room_items m ON m.item_no = u.message_no
 		WHERE u.room_agent_no = ?1 AND u.requester_kind = 'person' AND u.requester_no = ?2
 		AND (?4 = '' OR m.body = ?4 AND m.thread_root_no IS NULL AND m.attachments IS NULL)`
-	err = tx.QueryRow(`SELECT EXISTS (`+candidates+` AND u.ended_at IS NULL AND u.reason = '' AND u.hold <> 'unconfirmed')
-		OR EXISTS (`+candidates+` AND u.ended_at > ?3 AND u.state <> 'cancelled')`, agentNo, personNo, at, text).Scan(&had)
-	return had, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (`+candidates+` AND u.ended_at IS NULL AND u.reason = '' AND u.hold <> 'unconfirmed')
+		OR EXISTS (`+candidates+` AND u.ended_at > ?3 AND u.state <> 'cancelled')`, agentNo, personNo, at, text)
 }
 
 // isGivenTo reports whether the message of an order is an order to another agent too.
 func isGivenTo(tx store.Reader, o *order, agentNo int64) (given bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_orders WHERE message_no = ? AND room_agent_no = ?)`, o.MessageNo, agentNo).Scan(&given)
-	return given, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM room_orders WHERE message_no = ? AND room_agent_no = ?)`, o.MessageNo, agentNo)
 }
 
 // selectStopSince finds the name of whoever has stopped an order of the agent in the scene's conversation after a time.
@@ -176,19 +172,16 @@ func selectStopSince(tx store.Reader, s *scene, agentNo int64, since time.Time) 
 }
 
 func hasNotice(tx store.Reader, threadNo, afterNo int64, body string) (has bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_items WHERE thread_root_no = ? AND item_no > ? AND automatic AND body = ?)`,
-		threadNo, afterNo, body).Scan(&has)
-	return has, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM room_items WHERE thread_root_no = ? AND item_no > ? AND automatic AND body = ?)`,
+		threadNo, afterNo, body)
 }
 
 // hasRequesterReplied reports whether an order's requester has written in its thread since.
 func hasRequesterReplied(tx store.Reader, o *order) (has bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_items WHERE thread_root_no = ? AND item_no > ? AND kind = 'message'
-		AND sender_kind = 'person' AND sender_kind = ? AND sender_no = ?)`, o.ThreadNo, o.ItemNo, o.Requester.Kind, o.Requester.No).Scan(&has)
-	return has, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM room_items WHERE thread_root_no = ? AND item_no > ? AND kind = 'message'
+		AND sender_kind = 'person' AND sender_kind = ? AND sender_no = ?)`, o.ThreadNo, o.ItemNo, o.Requester.Kind, o.Requester.No)
 }
 
 func isGuest(tx store.Reader, personNo int64) (guest bool, err error) {
-	err = tx.QueryRow(`SELECT ?1 < 0 OR EXISTS (SELECT 1 FROM people WHERE person_no = ?1 AND guest)`, personNo).Scan(&guest)
-	return guest, err
+	return store.Scalar[bool](tx, `SELECT ?1 < 0 OR EXISTS (SELECT 1 FROM people WHERE person_no = ?1 AND guest)`, personNo)
 }

@@ -43,16 +43,15 @@ func selectNextOrder(tx store.Reader, agentNo int64, g *gate) (order, error) {
 
 // WaitsForBridge reports whether an order of the message cannot start until its bridge has caught up.
 func WaitsForBridge(tx store.Reader, itemNo int64) (waits bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_orders u WHERE u.message_no = ? AND u.state = 'queued' AND `+waitsForBridge+`)`,
-		itemNo).Scan(&waits)
-	return waits, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM room_orders u WHERE u.message_no = ? AND u.state = 'queued' AND `+waitsForBridge+`)`,
+		itemNo)
 }
 
 // countTurns counts the runs of o's agent that other agents have started since a user last addressed it in the room or wrote in o's
 // thread. Other threads count only if an agent opened them: a loop can open a new one each time, while the rest are separate orders.
 func countTurns(tx store.Reader, o *order) (n int, err error) {
 	const byUser = `i.sender_kind = 'person' AND i.sender_no > 0`
-	err = tx.QueryRow(`SELECT count(*) FROM room_orders u CROSS JOIN room_items q ON q.item_no = u.item_no
+	return store.Scalar[int](tx, `SELECT count(*) FROM room_orders u CROSS JOIN room_items q ON q.item_no = u.item_no
 		CROSS JOIN room_items t ON t.item_no = u.thread_no
 		WHERE u.room_no = ?1 AND u.room_agent_no = ?2 AND u.started_at IS NOT NULL AND u.run_no IS NULL AND q.sender_kind = 'agent'
 		AND (u.thread_no = ?3 OR t.sender_kind = 'agent')
@@ -61,8 +60,7 @@ func countTurns(tx store.Reader, o *order) (n int, err error) {
 				WHERE a.room_no = ?1 AND a.room_agent_no = ?2 AND `+byUser+` ORDER BY a.item_no DESC LIMIT 1), 0),
 			coalesce((SELECT i.item_no FROM room_items i WHERE i.thread_root_no = ?3 AND `+byUser+` ORDER BY i.item_no DESC LIMIT 1),
 				(SELECT i.item_no FROM room_items i WHERE i.item_no = ?3 AND `+byUser+`), 0))`,
-		o.RoomNo, o.AgentNo, o.ThreadNo).Scan(&n)
-	return n, err
+		o.RoomNo, o.AgentNo, o.ThreadNo)
 }
 
 func selectRunRoom(tx store.Reader, roomNo int64, in *room.RunInput) error {
@@ -74,8 +72,7 @@ func hasBridgesEscapes(tx store.Reader, it room.Item) (has bool, err error) {
 	if !strings.Contains(it.Body, `\`) {
 		return false, nil
 	}
-	err = tx.QueryRow(`SELECT `+writtenInChannel+` FROM room_items o WHERE o.item_no = ?`, it.No).Scan(&has)
-	return has, err
+	return store.Scalar[bool](tx, `SELECT `+writtenInChannel+` FROM room_items o WHERE o.item_no = ?`, it.No)
 }
 
 // setup is how an agent takes orders.

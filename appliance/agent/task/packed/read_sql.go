@@ -103,8 +103,7 @@ func OfSecond(tx store.Reader, projectNo, second int64) ([]int64, error) {
 
 // NewestSecond is 0 for a project without blocks.
 func NewestSecond(tx store.Reader, projectNo int64) (second int64, err error) {
-	err = tx.QueryRow(`SELECT coalesce(max(second), 0) FROM event_block_seconds WHERE project_no = ?`, projectNo).Scan(&second)
-	return second, err
+	return store.Scalar[int64](tx, `SELECT coalesce(max(second), 0) FROM event_block_seconds WHERE project_no = ?`, projectNo)
 }
 
 // Oldest finds the project's oldest packed event; zeros when it has none.

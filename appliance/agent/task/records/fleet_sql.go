@@ -57,9 +57,8 @@ func listQueues(tx store.Reader, projectNo int64, q FleetQuery) ([]task.Queue, e
 
 // anyWorkerSilent reports whether an online worker without a connection was last heard before the time, or is said to be heard in the future.
 func anyWorkerSilent(tx store.Reader, before time.Time) (any bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM workers w WHERE state = 'online' AND slot_no IS NULL AND NOT by_stream
-		AND `+task.SQLLastHeartbeat+` NOT BETWEEN ? AND ?)`, before, tx.Now()).Scan(&any)
-	return any, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM workers w WHERE state = 'online' AND slot_no IS NULL AND NOT by_stream
+		AND `+task.SQLLastHeartbeat+` NOT BETWEEN ? AND ?)`, before, tx.Now())
 }
 
 // SilenceWorkers marks at most limit online workers without a connection unknown that were last heard before the time. Who is said
@@ -77,8 +76,7 @@ func SilenceWorkers(tx *store.Tx, before time.Time, limit int) (int, error) {
 
 // countWorkersOnline counts over all projects.
 func countWorkersOnline(tx store.Reader) (n int, err error) {
-	err = tx.QueryRow(`SELECT count(*) FROM workers WHERE state = 'online'`).Scan(&n)
-	return n, err
+	return store.Scalar[int](tx, `SELECT count(*) FROM workers WHERE state = 'online'`)
 }
 
 const (

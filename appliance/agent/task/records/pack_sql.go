@@ -33,10 +33,9 @@ func nextWindow(tx store.Reader) (*window, error) {
 }
 
 func stateOf(tx store.Reader, w *window) (state string, err error) {
-	err = tx.QueryRow(`SELECT coalesce(group_concat(task_no || ':' || octet_length(payload)), '') FROM events NOT INDEXED
+	return store.Scalar[string](tx, `SELECT coalesce(group_concat(task_no || ':' || octet_length(payload)), '') FROM events NOT INDEXED
 WHERE event_no > ? AND event_no <= ?`,
-		w.after, w.upTo).Scan(&state)
-	return state, err
+		w.after, w.upTo)
 }
 
 type packable struct {
@@ -98,13 +97,11 @@ VALUES (?, ?, ?, ?, ?, ?, ?, ?)`, b.No, b.ProjectNo, b.Events[0].No, seconds[0],
 }
 
 func projectID(tx store.Reader, no int64) (id uuid.UUID, err error) {
-	err = tx.QueryRow(`SELECT id FROM projects WHERE project_no = ?`, no).Scan(&id)
-	return id, err
+	return store.Scalar[uuid.UUID](tx, `SELECT id FROM projects WHERE project_no = ?`, no)
 }
 
 func agentID(tx store.Reader, no int64) (id uuid.UUID, err error) {
-	err = tx.QueryRow(`SELECT id FROM agents WHERE agent_no = ?`, no).Scan(&id)
-	return id, err
+	return store.Scalar[uuid.UUID](tx, `SELECT id FROM agents WHERE agent_no = ?`, no)
 }
 
 const (

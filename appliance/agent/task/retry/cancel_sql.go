@@ -25,9 +25,8 @@ func CancelOf(tx store.Reader, projectNo int64, engine, taskID string) (c Cancel
 
 // HasCancels reports whether the project has any command to cancel a task.
 func HasCancels(tx store.Reader, projectNo int64) (found bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM commands INDEXED BY commands_cancels WHERE project_no = ? AND action = 'cancel_task')`,
-		projectNo).Scan(&found)
-	return found, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM commands INDEXED BY commands_cancels WHERE project_no = ? AND action = 'cancel_task')`,
+		projectNo)
 }
 
 // SelectCancelRoute returns the project's slug, and whether the server or an online agent of the engine can take a cancel.

@@ -66,10 +66,9 @@ func (t Target) CancelledBy(tx store.Reader) (commandNo int64, err error) {
 
 // IsRunCancelled reports whether the task is still in the run during which a user cancelled it.
 func (t Target) IsRunCancelled(tx store.Reader) (is bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM cancelled_tasks x CROSS JOIN tasks t USING (project_no, engine, task_id)
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM cancelled_tasks x CROSS JOIN tasks t USING (project_no, engine, task_id)
 WHERE x.project_no = ? AND x.engine = ? AND x.task_id = ? AND t.state = 'started' AND t.started_at = x.known_start)`,
-		t.ProjectNo, t.Engine, t.TaskID).Scan(&is)
-	return is, err
+		t.ProjectNo, t.Engine, t.TaskID)
 }
 
 // LiftCancels forgets the cancels of the tasks that a new command retries. A cancel that is found later is therefore newer than it.

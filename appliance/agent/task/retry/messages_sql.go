@@ -16,8 +16,7 @@ const SQLNoFailure = `'no_failure'`
 
 // EndOfExactRetry is the state in which the run of a command's exact retry has ended; Started while it has no end, and "" before that.
 func EndOfExactRetry(tx store.Reader, commandNo int64) (state string, err error) {
-	err = tx.QueryRow(`SELECT coalesce(max(end_state), '') FROM task_retries WHERE command_no = ?`, commandNo).Scan(&state)
-	return state, err
+	return store.Scalar[string](tx, `SELECT coalesce(max(end_state), '') FROM task_retries WHERE command_no = ?`, commandNo)
 }
 
 // SealedMessage returns the message that an exact retry sends; nil if there is none any more.

@@ -54,8 +54,7 @@ func ThatMade(tx store.Reader, projectNo int64, engine, taskID string) (*Command
 
 // retryGaveArguments reports whether a retry command carried arguments, instead of leaving it to the agent to find them.
 func retryGaveArguments(tx store.Reader, commandID uuid.UUID) (given bool, err error) {
-	err = tx.QueryRow(`SELECT payload ->> '$.override_args' IS NOT NULL FROM commands WHERE id = ?`, commandID).Scan(&given)
-	return given, err
+	return store.Scalar[bool](tx, `SELECT payload ->> '$.override_args' IS NOT NULL FROM commands WHERE id = ?`, commandID)
 }
 
 func firstRetry(list []Command, err error) (*Command, error) {

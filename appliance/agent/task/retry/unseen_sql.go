@@ -7,11 +7,10 @@ import (
 
 // countUnseenWaiting is how many more tasks Celery's queues hold than are known to wait. Other engines report each task as it is sent.
 func countUnseenWaiting(tx store.Reader, projectNo int64, engine string) (n int, err error) {
-	err = tx.QueryRow(`SELECT iif(waiting > 0, waiting - (SELECT count(*) FROM
+	return store.Scalar[int](tx, `SELECT iif(waiting > 0, waiting - (SELECT count(*) FROM
 		(SELECT state FROM tasks WHERE project_no = ?1 ORDER BY id DESC LIMIT ?3) WHERE state = 'pending'), 0)
 		FROM (SELECT coalesce(sum(pending_count), 0) AS waiting FROM queues WHERE project_no = ?1 AND engine = ?2 AND engine = 'celery')`,
-		projectNo, engine, maxLaterCalls).Scan(&n)
-	return n, err
+		projectNo, engine, maxLaterCalls)
 }
 
 // sqlQueuesOfTask is the task's queue. If nobody has named that, it is those of its worker, or else all.

@@ -10,11 +10,9 @@ import (
 // workersAreObserved reports whether the lack of a worker means something: an agent is online that could report one, the server
 // listens to Celery's events, or a worker's own connection is known to have ended.
 func workersAreObserved(tx store.Reader, projectNo int64) (observed bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM agents WHERE project_no = ?1 AND revoked_at IS NULL AND state = 'online')
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM agents WHERE project_no = ?1 AND revoked_at IS NULL AND state = 'online')
 		OR EXISTS (SELECT 1 FROM event_streams WHERE project_no = ?1 AND state = 'listening')
-		OR EXISTS (SELECT 1 FROM workers WHERE project_no = ?1 AND state = 'offline' AND offline_reason <> 'revoked')`, projectNo).
-		Scan(&observed)
-	return observed, err
+		OR EXISTS (SELECT 1 FROM workers WHERE project_no = ?1 AND state = 'offline' AND offline_reason <> 'revoked')`, projectNo)
 }
 
 // queuesWithNamelessWorkers finds, in the newest events, the queues whose tasks run although no worker is named: some engines

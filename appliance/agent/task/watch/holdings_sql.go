@@ -31,17 +31,15 @@ FROM workers w LEFT JOIN agent_workers s ON s.agent_worker_no = w.slot_no WHERE 
 
 // countLastRunning leaves out the tasks of earlier processes, and others that were missing before the worker went offline.
 func countLastRunning(tx store.Reader, projectNo int64, w *task.Worker) (n int64, err error) {
-	err = tx.QueryRow(`SELECT count(*) FROM tasks t INDEXED BY tasks_started WHERE t.state = 'started' AND t.worker_name = ?1 AND t.project_no = ?2
+	return store.Scalar[int64](tx, `SELECT count(*) FROM tasks t INDEXED BY tasks_started WHERE t.state = 'started' AND t.worker_name = ?1 AND t.project_no = ?2
 AND (`+task.SQLMissing+` AND (t.lost_reason = ?3 OR coalesce(t.missing_at, t.lost_at) < ?4)) IS NOT TRUE`,
-		w.Name, projectNo, WorkerRestarted, optional.Value(w.OfflineSince)).Scan(&n)
-	return n, err
+		w.Name, projectNo, WorkerRestarted, optional.Value(w.OfflineSince))
 }
 
 // CountUnjudged counts the tasks that a worker has started and not finished, and that have no verdict yet.
 func CountUnjudged(tx store.Reader, projectNo int64, worker string) (n int64, err error) {
-	err = tx.QueryRow(`SELECT coalesce(sum(NOT (`+task.SQLJudged+`)), 0) FROM tasks t INDEXED BY tasks_started
-WHERE t.state = 'started' AND t.worker_name = ? AND t.project_no = ?`, worker, projectNo).Scan(&n)
-	return n, err
+	return store.Scalar[int64](tx, `SELECT coalesce(sum(NOT (`+task.SQLJudged+`)), 0) FROM tasks t INDEXED BY tasks_started
+WHERE t.state = 'started' AND t.worker_name = ? AND t.project_no = ?`, worker, projectNo)
 }
 
 // WorkerLoss sums up the lost and orphaned tasks of one worker. Name, Engine and TaskID are of the latest.

@@ -76,11 +76,10 @@ FROM workers old WHERE workers.worker_no = ? AND old.worker_no = ?`, s.next.no, 
 // hasUnknownNewcomer reports whether the worker's agent has a process that came about the time of the worker's end, and has not said
 // which worker it is. Celery's agent can take a minute for that.
 func hasUnknownNewcomer(tx store.Reader, w *task.Worker) (found bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM workers w CROSS JOIN agent_workers s ON s.agent_worker_no = w.slot_no
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM workers w CROSS JOIN agent_workers s ON s.agent_worker_no = w.slot_no
 CROSS JOIN agent_workers n ON n.agent_no = s.agent_no WHERE w.id = ? AND n.state = 'online' AND n.created_at > max(?, s.created_at + ?)
 AND NOT EXISTS (SELECT 1 FROM workers o WHERE o.slot_no = n.agent_worker_no))`,
-		w.ID, w.OfflineSince.Add(-introduceWithin), siblingsWithin.Microseconds()).Scan(&found)
-	return found, err
+		w.ID, w.OfflineSince.Add(-introduceWithin), siblingsWithin.Microseconds())
 }
 
 func confirmDown(tx *store.Tx, worker uuid.UUID) error {

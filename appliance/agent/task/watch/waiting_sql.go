@@ -49,10 +49,9 @@ func selectWaitingCounts(tx store.Reader, projectNo int64) (map[string]int64, er
 
 // unreportedUntil is for a project without Celery's events. It is now if no agent has reported a run, as when workers lack -E.
 func unreportedUntil(tx store.Reader, projectNo int64) (at time.Time, err error) {
-	err = tx.QueryRow(`SELECT iif(EXISTS (SELECT 1 FROM workers WHERE project_no = ?1 AND engine = 'celery' AND processed > 0)
+	return store.Scalar[time.Time](tx, `SELECT iif(EXISTS (SELECT 1 FROM workers WHERE project_no = ?1 AND engine = 'celery' AND processed > 0)
 OR EXISTS (SELECT 1 FROM tasks INDEXED BY tasks_started WHERE state = 'started' AND project_no = ?1 AND engine = 'celery'), NULL, ?2)`,
-		projectNo, tx.Now()).Scan(&at)
-	return at, err
+		projectNo, tx.Now())
 }
 
 // gapsSince reports whether Celery's events have had a gap since the time, and whether one had another cause than a stop of the server.
@@ -69,10 +68,9 @@ func AnyUnannounced(tx store.Reader, projectNo int64, taskIDs []string) (found b
 	if err != nil {
 		return false, err
 	}
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM json_each(?1) j LEFT JOIN tasks t ON t.project_no = ?2 AND t.engine = 'celery'
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM json_each(?1) j LEFT JOIN tasks t ON t.project_no = ?2 AND t.engine = 'celery'
 AND t.task_id = j.value WHERE t.task_no IS NULL OR (t.state IN ('pending', 'retry') OR t.state = 'received' AND t.eta IS NOT NULL)
-AND coalesce(t.eta, 0) <= ?3 AND `+task.SQLOverdue+` IS NOT TRUE)`, list, projectNo, tx.Now()).Scan(&found)
-	return found, err
+AND coalesce(t.eta, 0) <= ?3 AND `+task.SQLOverdue+` IS NOT TRUE)`, list, projectNo, tx.Now())
 }
 
 // markUnaccounted skips the tasks of which there has been news. With ask, LossWatch looks for the results of the Unknown ones.
@@ -101,8 +99,7 @@ func selectMarks(tx store.Reader, taskNo int64) (isOverdue, isUnstarted, isCutOf
 // LastBrokerLoss is when a task last became Unknown that the broker may have lost; zero if none has. Like UnretriedLost, it looks at
 // those that became so since the time, still are, and have not been retried.
 func LastBrokerLoss(tx store.Reader, projectNo int64, since time.Time) (at time.Time, err error) {
-	err = tx.QueryRow(`SELECT max(t.broker_loss) FROM tasks t `+sqlJudgedSince+task.SQLUnstarted+` AND NOT `+retry.SQLTakenUp, projectNo, since).Scan(&at)
-	return at, err
+	return store.Scalar[time.Time](tx, `SELECT max(t.broker_loss) FROM tasks t `+sqlJudgedSince+task.SQLUnstarted+` AND NOT `+retry.SQLTakenUp, projectNo, since)
 }
 
 // Only the project's newest commands can concern waiting tasks.

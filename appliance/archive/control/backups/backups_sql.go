@@ -83,8 +83,7 @@ type evictions struct {
 
 // selectLastJob is that of those which were created before a time.
 func selectLastJob(tx store.Reader, before time.Time) (no int64, err error) {
-	err = tx.QueryRow(`SELECT coalesce(max(job_no), 0) FROM archive_jobs WHERE created_at < ?`, before).Scan(&no)
-	return no, err
+	return store.Scalar[int64](tx, `SELECT coalesce(max(job_no), 0) FROM archive_jobs WHERE created_at < ?`, before)
 }
 
 // selectEvictions reads those that a backup's destination has not been told of.

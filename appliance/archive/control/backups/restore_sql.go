@@ -40,8 +40,7 @@ func RestoredSince(tx store.Reader, since time.Time) ([]*Restore, error) {
 }
 
 func isBesideTaken(tx store.Reader, name string) (taken bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_restores WHERE plan ->> 'beside' = ?)`, name).Scan(&taken)
-	return taken, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM archive_restores WHERE plan ->> 'beside' = ?)`, name)
 }
 
 func putRestore(tx *store.Tx, r *Restore) error {

@@ -143,9 +143,8 @@ const (
 
 // selectRetry is the next time at which an item of the lane that was put off is due; zero if there is none.
 func selectRetry(tx store.Reader, batchNo int64, l lane) (at time.Time, err error) {
-	err = tx.QueryRow(`SELECT min(retry_at) FROM archive_batch_items WHERE state = 'queued' AND batch_no = ? AND source_daemon_no = ?
-		AND target_daemon_no = ? AND operation = ? AND retry_at > ?`, batchNo, l.sourceNo, l.targetNo, int32(l.operation), tx.Now()).Scan(&at)
-	return at, err
+	return store.Scalar[time.Time](tx, `SELECT min(retry_at) FROM archive_batch_items WHERE state = 'queued' AND batch_no = ? AND source_daemon_no = ?
+		AND target_daemon_no = ? AND operation = ? AND retry_at > ?`, batchNo, l.sourceNo, l.targetNo, int32(l.operation), tx.Now())
 }
 
 // IsQueuePaused reports whether a user has paused all batches and policies.

@@ -27,7 +27,6 @@ func selectMoveOf(tx store.Reader, batchID uuid.UUID, jobNo, parentNo int64) (It
 
 // countPending counts the jobs of a source that have not started.
 func countPending(tx store.Reader, sourceNo int64) (n int, err error) {
-	err = tx.QueryRow(`SELECT count(*) FROM archive_jobs WHERE `+jobsql.Open+` AND state = ? AND source_daemon_no = ?`,
-		int32(pb.JobState_JOB_STATE_PENDING), sourceNo).Scan(&n)
-	return n, err
+	return store.Scalar[int](tx, `SELECT count(*) FROM archive_jobs WHERE `+jobsql.Open+` AND state = ? AND source_daemon_no = ?`,
+		int32(pb.JobState_JOB_STATE_PENDING), sourceNo)
 }

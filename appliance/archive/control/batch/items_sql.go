@@ -91,8 +91,7 @@ func HurryDaemon(tx *store.Tx, daemonNo int64) error {
 const sqlHolderEnded = `holder_id IS NOT NULL AND EXISTS (SELECT 1 FROM archive_jobs j WHERE j.id = holder_id AND j.` + jobsql.Ended + `)`
 
 func anyHolderEnded(tx store.Reader) (found bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_batch_items WHERE ` + sqlHolderEnded + `)`).Scan(&found)
-	return found, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM archive_batch_items WHERE `+sqlHolderEnded+`)`)
 }
 
 func releaseHeld(tx *store.Tx) error {

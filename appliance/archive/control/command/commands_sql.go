@@ -86,8 +86,7 @@ func commandsToSend(tx store.Reader, daemonNo int64) ([]Row, error) {
 }
 
 func selectPayload(tx store.Reader, commandNo int64) (payload []byte, err error) {
-	err = tx.QueryRow(`SELECT payload FROM daemon_commands WHERE command_no = ?`, commandNo).Scan(&payload)
-	return payload, err
+	return store.Scalar[[]byte](tx, `SELECT payload FROM daemon_commands WHERE command_no = ?`, commandNo)
 }
 
 // insertCommand adds a row and sets its number. Conflict when its id, or its step attempt, exists.

@@ -56,13 +56,11 @@ func selectDaemonsToAsk(tx store.Reader) ([]archive.DaemonRef, error) {
 }
 
 func selectDaemonID(tx store.Reader, daemonNo int64) (id uuid.UUID, err error) {
-	err = tx.QueryRow(`SELECT id FROM daemons WHERE daemon_no = ?`, daemonNo).Scan(&id)
-	return id, err
+	return store.Scalar[uuid.UUID](tx, `SELECT id FROM daemons WHERE daemon_no = ?`, daemonNo)
 }
 
 func anyAbsence(tx store.Reader) (some bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_absences)`).Scan(&some)
-	return some, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM archive_absences)`)
 }
 
 // insertAbsence counts a copy as archived also when it has lost its verification, as it does when its client restarts or its disk
@@ -141,44 +139,39 @@ func digestIn(key string) []byte {
 
 // changedByJob reports whether an open job evicts the copy, or may still take back what it has put there.
 func changedByJob(tx store.Reader, p place, key string) (is bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_jobs WHERE `+jobsql.Open+`
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM archive_jobs WHERE `+jobsql.Open+`
 		AND (operation = ?1 AND source_daemon_no = ?3 AND restore <> 2 AND instr(definition, ?4) > 0
 			OR (operation = ?2 OR request -> 'undoes' IS NOT NULL) AND target_daemon_no = ?3 AND committed = 0
 				AND (instr(definition, ?4) > 0 OR instr(definition, ?5) > 0)))`,
-		int32(pb.JobOperation_JOB_OPERATION_EVICT), int32(pb.JobOperation_JOB_OPERATION_TRANSFER), p.daemonNo, digestIn(key), []byte(p.resource)).Scan(&is)
-	return is, err
+		int32(pb.JobOperation_JOB_OPERATION_EVICT), int32(pb.JobOperation_JOB_OPERATION_TRANSFER), p.daemonNo, digestIn(key), []byte(p.resource))
 }
 
 // replacedByUndo reports content that a user has taken out of a copy on purpose, by undoing the refresh that brought it.
 func replacedByUndo(tx store.Reader, p place, key string) (is bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_copies c JOIN archive_jobs j ON j.job_no = c.verified_job_no
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM archive_copies c JOIN archive_jobs j ON j.job_no = c.verified_job_no
 		WHERE c.daemon_no = ? AND c.resource_id = ? AND c.verified_key NOT IN ('', ?) AND j.request -> 'undoes' IS NOT NULL
-			AND instr(j.definition, ?) > 0)`, p.daemonNo, p.resource, key, digestIn(key)).Scan(&is)
-	return is, err
+			AND instr(j.definition, ?) > 0)`, p.daemonNo, p.resource, key, digestIn(key))
 }
 
 // leftByTransfer reports whether the last job to verify a copy was a transfer that committed it with this key.
 func leftByTransfer(tx store.Reader, p place, key string) (is bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_copies c JOIN archive_jobs j ON j.job_no = c.verified_job_no
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM archive_copies c JOIN archive_jobs j ON j.job_no = c.verified_job_no
 		WHERE c.daemon_no = ? AND c.resource_id = ? AND c.verified_key = nullif(?, '') AND j.operation = ?)`,
-		p.daemonNo, p.resource, key, int32(pb.JobOperation_JOB_OPERATION_TRANSFER)).Scan(&is)
-	return is, err
+		p.daemonNo, p.resource, key, int32(pb.JobOperation_JOB_OPERATION_TRANSFER))
 }
 
 // keepsEviction reports whether an eviction rests on a copy, or a policy checks evicted files in it.
 func keepsEviction(tx store.Reader, p place) (is bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_comparisons WHERE copy_daemon_no = ?1 AND copy_resource_id = ?2 AND job_no <> 0)
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM archive_comparisons WHERE copy_daemon_no = ?1 AND copy_resource_id = ?2 AND job_no <> 0)
 		OR EXISTS (SELECT 1 FROM archive_copies c CROSS JOIN archive_jobs j ON j.job_no = c.verified_job_no OR j.parent_job_no = c.verified_job_no
-			WHERE c.daemon_no = ?1 AND c.resource_id = ?2 AND `+sqlReleased+`)`, p.daemonNo, p.resource).Scan(&is)
-	return is, err
+			WHERE c.daemon_no = ?1 AND c.resource_id = ?2 AND `+sqlReleased+`)`, p.daemonNo, p.resource)
 }
 
 // outlivesSource reports whether the copy of an absence is of a folder that a policy keeps although its source no longer has it.
 func outlivesSource(tx store.Reader, a *absence) (is bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_policy_content WHERE content = ? AND dropped)
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM archive_policy_content WHERE content = ? AND dropped)
 		OR EXISTS (SELECT 1 FROM archive_comparisons c CROSS JOIN archive_policy_content k ON k.batch_no = c.policy_no AND k.resource_id = c.resource_id
-			WHERE c.copy_daemon_no = ? AND c.copy_resource_id = ? AND k.fate <> '')`, a.key, a.daemonNo, a.resource).Scan(&is)
-	return is, err
+			WHERE c.copy_daemon_no = ? AND c.copy_resource_id = ? AND k.fate <> '')`, a.key, a.daemonNo, a.resource)
 }
 
 // committedCopy is a copy that a job has verified, and that its daemon has not listed as such yet.
@@ -209,9 +202,8 @@ func selectFreshTransfer(tx store.Reader, p place, by time.Time) (jobNo int64, f
 
 // listedSinceVerified reports a copy that is listed, or was at some time after a job verified it.
 func listedSinceVerified(tx store.Reader, p place) (was bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_copies c CROSS JOIN daemon_resources r USING (daemon_no, resource_id)
-		WHERE c.daemon_no = ? AND c.resource_id = ? AND (r.absent = 0 OR r.seen_at >= c.verified_at))`, p.daemonNo, p.resource).Scan(&was)
-	return was, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM archive_copies c CROSS JOIN daemon_resources r USING (daemon_no, resource_id)
+		WHERE c.daemon_no = ? AND c.resource_id = ? AND (r.absent = 0 OR r.seen_at >= c.verified_at))`, p.daemonNo, p.resource)
 }
 
 // trashed is content that an open eviction has moved to the trash.
@@ -244,8 +236,7 @@ func selectEvicted(tx store.Reader, key string) ([]trashed, error) {
 }
 
 func countAlerts(tx store.Reader, alert Alert) (n int, err error) {
-	err = tx.QueryRow(`SELECT count(*) FROM archive_absences WHERE alert <> '' AND alert = ?`, string(alert)).Scan(&n)
-	return n, err
+	return store.Scalar[int](tx, `SELECT count(*) FROM archive_absences WHERE alert <> '' AND alert = ?`, string(alert))
 }
 
 // selectDroppedSince counts what policies have missed at a source since a time. isAwaited: they have yet to notice more.
@@ -259,7 +250,6 @@ func selectDroppedSince(tx store.Reader, daemonNo int64, since time.Time) (n int
 }
 
 func isListedAfter(tx store.Reader, daemonNo int64, t time.Time) (is bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM daemon_views WHERE daemon_no = ? AND scope = ? AND committed_at > ?)`,
-		daemonNo, int32(pb.InventoryScope_INVENTORY_SCOPE_RESOURCES), t).Scan(&is)
-	return is, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM daemon_views WHERE daemon_no = ? AND scope = ? AND committed_at > ?)`,
+		daemonNo, int32(pb.InventoryScope_INVENTORY_SCOPE_RESOURCES), t)
 }

@@ -8,8 +8,7 @@ const sqlOnlyBackups = `((SELECT min(p.rule -> 'backup' IS NOT NULL) FROM archiv
 
 // ServesOnlyBackups reports such a daemon. It is listed only if a user asks, since that has it hash every file once more.
 func ServesOnlyBackups(tx store.Reader, daemonNo int64) (is bool, err error) {
-	err = tx.QueryRow(`SELECT `+sqlOnlyBackups+` FROM daemons d WHERE daemon_no = ?`, daemonNo).Scan(&is)
-	return is, err
+	return store.Scalar[bool](tx, `SELECT `+sqlOnlyBackups+` FROM daemons d WHERE daemon_no = ?`, daemonNo)
 }
 
 // sqlIntoBackup is true of an eviction j that a policy with backups watches. Those record its files, and report their loss.

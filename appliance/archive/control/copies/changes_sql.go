@@ -30,9 +30,8 @@ func setChanged(tx *store.Tx, p place, value int) error {
 }
 
 func isTorrent(tx store.Reader, p place) (is bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM daemon_resources WHERE daemon_no = ? AND resource_id = ? AND infohash_v1 || infohash_v2 <> '')`,
-		p.daemonNo, p.resource).Scan(&is)
-	return is, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM daemon_resources WHERE daemon_no = ? AND resource_id = ? AND infohash_v1 || infohash_v2 <> '')`,
+		p.daemonNo, p.resource)
 }
 
 // selectRestoring returns the online daemons that have restored a copy and not listed it since.

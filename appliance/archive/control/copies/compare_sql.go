@@ -221,7 +221,6 @@ func selectDeleted(tx store.Reader) (map[string]string, error) {
 
 // selectContested reports whether a policy compares another folder with the same copy.
 func selectContested(tx store.Reader, w Wish) (contested bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_comparisons WHERE copy_daemon_no = ? AND copy_resource_id = ? AND policy_no <> 0
-		AND (daemon_no <> ? OR resource_id <> ?))`, w.CopyDaemonNo, w.CopyResourceID, w.DaemonNo, w.ResourceID).Scan(&contested)
-	return contested, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM archive_comparisons WHERE copy_daemon_no = ? AND copy_resource_id = ? AND policy_no <> 0
+		AND (daemon_no <> ? OR resource_id <> ?))`, w.CopyDaemonNo, w.CopyResourceID, w.DaemonNo, w.ResourceID)
 }

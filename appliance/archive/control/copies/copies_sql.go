@@ -105,9 +105,8 @@ func selectRotten(tx store.Reader) ([]string, error) {
 }
 
 func countRotten(tx store.Reader) (n int, err error) {
-	err = tx.QueryRow(`SELECT count(*) FROM archive_copies c CROSS JOIN daemon_resources r USING (daemon_no, resource_id)
-		WHERE c.rotten_since IS NOT NULL AND r.absent = 0`).Scan(&n)
-	return n, err
+	return store.Scalar[int](tx, `SELECT count(*) FROM archive_copies c CROSS JOIN daemon_resources r USING (daemon_no, resource_id)
+		WHERE c.rotten_since IS NOT NULL AND r.absent = 0`)
 }
 
 // putReport stores a report; outdated has the inventory asked about the copy. A reading that is not news stays as it is stored,

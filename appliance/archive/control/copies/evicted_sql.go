@@ -70,8 +70,7 @@ func unwatchEviction(tx *store.Tx, jobNo int64) error {
 
 // selectEvictedKey reads the key by which policies check an eviction.
 func selectEvictedKey(tx store.Reader, jobNo int64) (key string, err error) {
-	err = tx.QueryRow(`SELECT content FROM archive_given_up WHERE job_no = ?`, jobNo).Scan(&key)
-	return key, err
+	return store.Scalar[string](tx, `SELECT content FROM archive_given_up WHERE job_no = ?`, jobNo)
 }
 
 // sqlReleased selects the evictions, as j, that have released their files and were not restored.

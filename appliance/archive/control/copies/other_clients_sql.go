@@ -37,14 +37,12 @@ func selectAnyTorrent(tx store.Reader, daemonNo int64) (s *pb.ResourceSummary, l
 }
 
 func selectSourceNo(tx store.Reader, jobNo int64) (daemonNo int64, err error) {
-	err = tx.QueryRow(`SELECT coalesce(source_daemon_no, 0) FROM archive_jobs WHERE job_no = ?`, jobNo).Scan(&daemonNo)
-	return daemonNo, err
+	return store.Scalar[int64](tx, `SELECT coalesce(source_daemon_no, 0) FROM archive_jobs WHERE job_no = ?`, jobNo)
 }
 
 func selectTransferred(tx store.Reader, p place) (made bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_copies c WHERE c.daemon_no = ? AND c.resource_id = ? AND `+sqlTransferred+`)`,
-		p.daemonNo, p.resource).Scan(&made)
-	return made, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM archive_copies c WHERE c.daemon_no = ? AND c.resource_id = ? AND `+sqlTransferred+`)`,
+		p.daemonNo, p.resource)
 }
 
 // selectCommittedEvictions reads those whose content is in the trash, and the purged ones that started after a time.

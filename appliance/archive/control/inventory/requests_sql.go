@@ -67,18 +67,15 @@ func lateRequests(tx *store.Tx) ([]Request, error) {
 
 // firstDue is the earliest time-out; zero when there is none.
 func firstDue(tx store.Reader) (at time.Time, err error) {
-	err = tx.QueryRow(`SELECT min(due_at) FROM inventory_requests INDEXED BY inventory_requests_open WHERE state = 'open'`).Scan(&at)
-	return at, err
+	return store.Scalar[time.Time](tx, `SELECT min(due_at) FROM inventory_requests INDEXED BY inventory_requests_open WHERE state = 'open'`)
 }
 
 func countOpenRequests(tx store.Reader, daemonNo int64) (n int, err error) {
-	err = tx.QueryRow(`SELECT count(*) FROM inventory_requests r WHERE `+sqlOpen, daemonNo).Scan(&n)
-	return n, err
+	return store.Scalar[int](tx, `SELECT count(*) FROM inventory_requests r WHERE `+sqlOpen, daemonNo)
 }
 
 func countSentRequests(tx store.Reader, daemonNo int64) (n int, err error) {
-	err = tx.QueryRow(`SELECT count(*) FROM inventory_requests r WHERE `+sqlSent, daemonNo).Scan(&n)
-	return n, err
+	return store.Scalar[int](tx, `SELECT count(*) FROM inventory_requests r WHERE `+sqlSent, daemonNo)
 }
 
 func insertRequest(tx *store.Tx, r *Request) error {

@@ -50,8 +50,7 @@ func selectNamed(tx store.Reader, name string, daemon uuid.UUID) (r row, err err
 
 // selectName returns NotFound for a voucher that is forgotten, or has another database.
 func selectName(tx store.Reader, v Voucher) (name string, err error) {
-	err = tx.QueryRow(`SELECT name FROM daemons WHERE id = ? AND state_epoch = ? AND forgotten_at IS NULL`, v.ClientID, v.StateEpoch).Scan(&name)
-	return name, err
+	return store.Scalar[string](tx, `SELECT name FROM daemons WHERE id = ? AND state_epoch = ? AND forgotten_at IS NULL`, v.ClientID, v.StateEpoch)
 }
 
 // selectNames lists the names of other daemons, including those that have redeemed a code and are still being set up.

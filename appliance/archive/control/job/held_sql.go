@@ -21,8 +21,7 @@ func releaseJob(tx *store.Tx, no int64) error {
 }
 
 func jobOnHold(tx store.Reader, no int64) (on bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_jobs WHERE job_no = ? AND `+SQLOnHold+`)`, no).Scan(&on)
-	return on, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM archive_jobs WHERE job_no = ? AND `+SQLOnHold+`)`, no)
 }
 
 func selectHeldJobs(tx store.Reader) ([]held.Item, error) {

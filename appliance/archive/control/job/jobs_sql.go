@@ -201,15 +201,13 @@ func jobsAt(tx store.Reader, daemonNo int64) ([]int64, error) {
 
 // countJobsAt is how many there are.
 func countJobsAt(tx store.Reader, daemonNo int64) (n int, err error) {
-	err = tx.QueryRow(`SELECT count(DISTINCT j.job_no) FROM `+jobActiveAt, daemonNo).Scan(&n)
-	return n, err
+	return store.Scalar[int](tx, `SELECT count(DISTINCT j.job_no) FROM `+jobActiveAt, daemonNo)
 }
 
 // jobUndecidedAt reports whether any of them is undecided.
 func jobUndecidedAt(tx store.Reader, daemonNo int64) (found bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM `+jobActiveAt+` AND p.decided_generation = 0
-		AND NOT j.`+jobsql.PendingOrPreflight+` AND NOT j.`+jobsql.Manual+`)`, daemonNo).Scan(&found)
-	return found, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM `+jobActiveAt+` AND p.decided_generation = 0
+		AND NOT j.`+jobsql.PendingOrPreflight+` AND NOT j.`+jobsql.Manual+`)`, daemonNo)
 }
 
 // jobsUsing returns the jobs that have not ended and use the route.
@@ -247,8 +245,7 @@ func boundRetries(tx *store.Tx, latest time.Time) error {
 
 // nextRetryAt returns the earliest retry_at; zero when there is none.
 func nextRetryAt(tx store.Reader) (at time.Time, err error) {
-	err = tx.QueryRow(`SELECT min(retry_at) FROM archive_jobs WHERE ` + jobsql.Open).Scan(&at)
-	return at, err
+	return store.Scalar[time.Time](tx, `SELECT min(retry_at) FROM archive_jobs WHERE `+jobsql.Open)
 }
 
 // countJobs returns how many jobs are in each state.

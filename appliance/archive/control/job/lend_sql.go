@@ -14,9 +14,8 @@ const sqlInTrash = `j.` + jobsql.Open + ` AND j.` + jobsql.Evict + ` AND j.commi
 
 // lends reports whether a job lets a transfer from the daemon have its reservations there.
 func lends(tx store.Reader, jobNo, daemonNo int64) (yes bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_jobs j WHERE j.job_no = ? AND j.target_daemon_no = ? AND j.state = ? AND `+sqlInTrash+`)`,
-		jobNo, daemonNo, int32(pb.JobState_JOB_STATE_WAITING)).Scan(&yes)
-	return yes, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM archive_jobs j WHERE j.job_no = ? AND j.target_daemon_no = ? AND j.state = ? AND `+sqlInTrash+`)`,
+		jobNo, daemonNo, int32(pb.JobState_JOB_STATE_WAITING))
 }
 
 // sqlProvenByFile selects the evictions, as j, whose purge is proven file by file. One of release 0.3.0 is, once its files are listed and
@@ -25,16 +24,14 @@ const sqlProvenByFile = `(instr(j.definition, CAST(?1 AS BLOB)) > 0 OR EXISTS (S
 	AND (SELECT count(*) FROM daemon_capabilities c WHERE c.daemon_no IN (j.source_daemon_no, j.target_daemon_no) AND c.name = ?1) = 2)`
 
 func selectProvenByFile(tx store.Reader, jobNo int64) (proven bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_jobs j WHERE j.job_no = ?2 AND `+sqlProvenByFile+`)`, archive.CapFolders, jobNo).Scan(&proven)
-	return proven, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM archive_jobs j WHERE j.job_no = ?2 AND `+sqlProvenByFile+`)`, archive.CapFolders, jobNo)
 }
 
 // SharesFolder reports whether a job is a waiting eviction of this folder, and lets other such jobs have its reservations.
 func SharesFolder(tx store.Reader, jobNo, sourceNo int64, resourceID string) (shares bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_jobs j WHERE j.job_no = ?2 AND j.source_daemon_no = ?3 AND j.request ->> 'resource_id' = ?4
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM archive_jobs j WHERE j.job_no = ?2 AND j.source_daemon_no = ?3 AND j.request ->> 'resource_id' = ?4
 		AND j.state = ?5 AND j.restore = 0 AND `+sqlProvenByFile+` AND `+sqlInTrash+`)`,
-		archive.CapFolders, jobNo, sourceNo, resourceID, int32(pb.JobState_JOB_STATE_WAITING)).Scan(&shares)
-	return shares, err
+		archive.CapFolders, jobNo, sourceNo, resourceID, int32(pb.JobState_JOB_STATE_WAITING))
 }
 
 // selectBorrower finds the transfer that holds a former reservation of this one at the daemon.

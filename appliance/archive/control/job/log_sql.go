@@ -32,16 +32,14 @@ func peerByID(tx store.Reader, id uuid.UUID) (Peer, bool, error) {
 
 // peerHas reports whether the daemon announced the capability when it registered last.
 func peerHas(tx store.Reader, daemonNo int64, capability string) (has bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM daemon_capabilities WHERE daemon_no = ? AND name = ?)`, daemonNo, capability).Scan(&has)
-	return has, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM daemon_capabilities WHERE daemon_no = ? AND name = ?)`, daemonNo, capability)
 }
 
 // jobAlerted reports whether the job has an open alert of the kind about the daemon.
 func jobAlerted(tx store.Reader, kind archive.AlertKind, daemonNo, jobNo int64) (open bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_alerts
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM archive_alerts
 		WHERE kind = ? AND coalesce(daemon_no, 0) = ? AND coalesce(job_no, 0) = ? AND cleared_at IS NULL)`,
-		string(kind), daemonNo, jobNo).Scan(&open)
-	return open, err
+		string(kind), daemonNo, jobNo)
 }
 
 func selectRouteNo(tx store.Reader, id uuid.UUID) (no int64, ok bool, err error) {
@@ -95,8 +93,7 @@ func selectAsides(tx store.Reader, jobNo, daemonNo int64) ([]Aside, error) {
 }
 
 func anyAside(tx store.Reader, jobNo int64) (some bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_events_aside WHERE job_no = ?) AS some`, jobNo).Scan(&some)
-	return some, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM archive_events_aside WHERE job_no = ?) AS some`, jobNo)
 }
 
 func insertAside(tx *store.Tx, jobNo int64, link archive.Link, m *pb.JobEvent) error {
@@ -216,8 +213,7 @@ func selectTimeline(tx store.Reader, jobNo, after int64, limit int) ([]Entry, er
 
 // timelineHead is the number of the last entry.
 func timelineHead(tx store.Reader) (no int64, err error) {
-	err = tx.QueryRow(`SELECT coalesce(max(entry_no), 0) FROM archive_timeline`).Scan(&no)
-	return no, err
+	return store.Scalar[int64](tx, `SELECT coalesce(max(entry_no), 0) FROM archive_timeline`)
 }
 
 // metaArchiveHold holds the time, in microseconds, since which every participant must have registered.

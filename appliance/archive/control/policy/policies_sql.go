@@ -23,8 +23,7 @@ func selectPolicies(tx store.Reader) ([]*Policy, error) {
 }
 
 func anyEnabled(tx store.Reader) (found bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_policies WHERE enabled)`).Scan(&found)
-	return found, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM archive_policies WHERE enabled)`)
 }
 
 func putPolicy(tx *store.Tx, p *Policy) error {

@@ -9,7 +9,6 @@ import (
 
 // countInTrash counts the policy's evicts at the daemon that wait for their purge.
 func countInTrash(tx store.Reader, policy, source uuid.UUID) (n int, err error) {
-	err = tx.QueryRow(`SELECT count(*) FROM archive_jobs WHERE `+jobsql.Open+` AND `+jobsql.Evict+` AND committed = 1 AND restore = 0
-		AND request ->> '$.origin.policy' = ? AND request ->> 'source' = ?`, policy.String(), source.String()).Scan(&n)
-	return n, err
+	return store.Scalar[int](tx, `SELECT count(*) FROM archive_jobs WHERE `+jobsql.Open+` AND `+jobsql.Evict+` AND committed = 1 AND restore = 0
+		AND request ->> '$.origin.policy' = ? AND request ->> 'source' = ?`, policy.String(), source.String())
 }

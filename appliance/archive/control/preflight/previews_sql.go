@@ -71,9 +71,8 @@ func selectParent(tx store.Reader, id uuid.UUID) (def *pb.JobDefinition, _ *pb.C
 
 // selectChangesOnly reports a job that has requested only what its copy lacked.
 func selectChangesOnly(tx store.Reader, id uuid.UUID) (only bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_jobs j CROSS JOIN archive_previews v ON v.job_no = j.job_no
-		WHERE j.id = ? AND v.summary ->> 'changes_only')`, id).Scan(&only)
-	return only, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM archive_jobs j CROSS JOIN archive_previews v ON v.job_no = j.job_no
+		WHERE j.id = ? AND v.summary ->> 'changes_only')`, id)
 }
 
 // selectEvicted reads what the eviction of a folder releases; nothing for a torrent, or a job of an earlier version.
@@ -88,9 +87,8 @@ func selectEvicted(tx store.Reader, def *pb.JobDefinition) ([]folder.File, error
 
 // selectOpenAt reports whether a daemon is the source of a job and has yet to acknowledge its end.
 func selectOpenAt(tx store.Reader, id uuid.UUID, daemonNo int64) (open bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_jobs j JOIN archive_participants p ON p.job_no = j.job_no
-		WHERE j.id = ? AND p.daemon_no = ? AND p.role = ? AND p.closed = 0)`, id, daemonNo, int32(pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE)).Scan(&open)
-	return open, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM archive_jobs j JOIN archive_participants p ON p.job_no = j.job_no
+		WHERE j.id = ? AND p.daemon_no = ? AND p.role = ? AND p.closed = 0)`, id, daemonNo, int32(pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE))
 }
 
 const previewSelect = `SELECT preview_no, id, operation, request, state, created_by, coalesce(source_content_revision, ''),

@@ -209,12 +209,10 @@ func DaemonCapabilities(tx store.Reader, daemonNo int64) ([]string, error) {
 
 // wasInvitedAfter reports whether a daemon was admitted after a time, or has redeemed an invitation that this database made after it.
 func wasInvitedAfter(tx store.Reader, id uuid.UUID, t time.Time) (invited bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM daemon_invitations WHERE daemon_id = ? AND expires_at > ?)`,
-		id, t.Add(archive.InvitationLifetime).UnixMicro()).Scan(&invited)
-	return invited, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM daemon_invitations WHERE daemon_id = ? AND expires_at > ?)`,
+		id, t.Add(archive.InvitationLifetime).UnixMicro())
 }
 
 func anyForgotten(tx store.Reader) (found bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM daemons WHERE forgotten_at IS NOT NULL)`).Scan(&found)
-	return found, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM daemons WHERE forgotten_at IS NOT NULL)`)
 }

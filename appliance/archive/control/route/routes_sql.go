@@ -111,10 +111,9 @@ func toldSide(tx store.Reader, daemonNo int64, routeID string, role pb.Participa
 
 // anyUnwell reports whether a route of the daemon that is not removed is broken, or in quarantine at this daemon.
 func anyUnwell(tx store.Reader, daemonNo int64) (found bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_routes r WHERE ?1 IN (r.source_daemon_no, r.target_daemon_no)
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM archive_routes r WHERE ?1 IN (r.source_daemon_no, r.target_daemon_no)
 		AND r.removed_at IS NULL AND (r.broken OR EXISTS (SELECT 1 FROM archive_route_sides s
-			WHERE s.route_no = r.route_no AND s.daemon_no = ?1 AND s.quarantined)))`, daemonNo).Scan(&found)
-	return found, err
+			WHERE s.route_no = r.route_no AND s.daemon_no = ?1 AND s.quarantined)))`, daemonNo)
 }
 
 // sideOfCommand finds the side by the ID of its latest or removing command.
@@ -189,15 +188,13 @@ func routeJobs(tx store.Reader, routeNo int64, limit int) ([]uuid.UUID, error) {
 
 // requestOpen reports whether the inventory request is still open.
 func requestOpen(tx store.Reader, requestNo int64) (open bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM inventory_requests WHERE request_no = ? AND state = 'open')`, requestNo).Scan(&open)
-	return open, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM inventory_requests WHERE request_no = ? AND state = 'open')`, requestNo)
 }
 
 // anyRequestOpen reports whether any request for the routes of the daemon is open.
 func anyRequestOpen(tx store.Reader, daemonNo int64) (open bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM inventory_requests WHERE daemon_no = ? AND state = 'open' AND scope = ?)`, daemonNo,
-		int32(pb.InventoryScope_INVENTORY_SCOPE_ROUTES)).Scan(&open)
-	return open, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM inventory_requests WHERE daemon_no = ? AND state = 'open' AND scope = ?)`, daemonNo,
+		int32(pb.InventoryScope_INVENTORY_SCOPE_ROUTES))
 }
 
 func queryCommands(tx store.Reader, where string, args ...any) ([]*pb.Command, error) {

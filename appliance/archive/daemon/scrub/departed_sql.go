@@ -21,17 +21,15 @@ func insertDeparted(tx *store.Tx, id string, files []file) (added int64, err err
 }
 
 func anyDeparted(tx store.Reader, since time.Time) (some bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM departed_files WHERE left_at >= ?)`, since).Scan(&some)
-	return some, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM departed_files WHERE left_at >= ?)`, since)
 }
 
 // selectDeparted returns the digest of the departed file that a listed one is; "" if there is none. It has the same bytes, or else
 // the same inode, size and mtime. Inodes are reused and unpacked files share a whole second, so that mtime must be finer.
 func selectDeparted(tx store.Reader, f *file, inode uint64) (digest string, err error) {
-	err = tx.QueryRow(`SELECT coalesce((SELECT sha256 FROM departed_files WHERE sha256 = ?1),
+	return store.Scalar[string](tx, `SELECT coalesce((SELECT sha256 FROM departed_files WHERE sha256 = ?1),
 		iif(?2 % 1000000000, (SELECT sha256 FROM departed_files WHERE mtime_ns = ?2 AND size = ?3 AND inode = ?4 ORDER BY left_at DESC), NULL), '')`,
-		f.SHA256, f.Mtime, f.Size, int64(inode)).Scan(&digest)
-	return digest, err
+		f.SHA256, f.Mtime, f.Size, int64(inode))
 }
 
 func deleteDeparted(tx *store.Tx, before time.Time) error {

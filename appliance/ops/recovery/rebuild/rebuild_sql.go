@@ -10,8 +10,7 @@ import (
 // These statements read a database of any released schema.
 
 func hasTable(tx store.Reader, name string) (found bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = ?)`, name).Scan(&found)
-	return found, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = ?)`, name)
 }
 
 // holdsData is false for what a first start makes, and for a restored copy that was never served, which has no epoch.
