@@ -12,6 +12,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/wake"
 )
 
 // lookEvery is how often the checkpointer looks at the log at most. It looks only after a commit, because on a quiet server waking up
@@ -118,10 +119,7 @@ func newCheckpointer(ctx context.Context, o Options, w *writer, m *metrics) (*ch
 // notify tells that a commit happened. It costs one load while the checkpointer is awake.
 func (p *checkpointer) notify() {
 	if p.asleep.Load() {
-		select {
-		case p.wake <- struct{}{}:
-		default:
-		}
+		wake.Hint(p.wake)
 	}
 }
 

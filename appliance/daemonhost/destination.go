@@ -17,6 +17,7 @@ import (
 	"signalbox/appliance/daemonconfig"
 	"signalbox/appliance/kit/fsync"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/kit/wake"
 )
 
 // A destination holds one content root for each directory that is backed up to it, at MACHINE/DIRECTORY. Their owner files are the
@@ -172,10 +173,7 @@ func (h *Host) createRoot(q *pb.RootRequest) error {
 		}
 	}
 	if h.destinationChanged() {
-		select {
-		case h.newRoots <- struct{}{}:
-		default:
-		}
+		wake.Hint(h.newRoots)
 	}
 	return nil
 }

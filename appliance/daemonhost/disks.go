@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/wire/valid"
+	"signalbox/appliance/kit/wake"
 )
 
 // The pauses between two checks of the disks. A change of the mount table ends them early.
@@ -148,9 +149,6 @@ func (h *Host) noticeAway() bool {
 	if !slices.ContainsFunc(h.roots.list, h.roots.wentAway) {
 		return false
 	}
-	select {
-	case h.diskDoubt <- struct{}{}:
-	default:
-	}
+	wake.Hint(h.diskDoubt)
 	return true
 }

@@ -4,6 +4,8 @@ import (
 	"os"
 
 	"golang.org/x/sys/unix"
+
+	"signalbox/appliance/kit/wake"
 )
 
 // watchMounts signals each change of the mount table until stop is called. Without /proc it signals nothing.
@@ -40,9 +42,6 @@ func pollMounts(table, stopped int, changes chan<- struct{}) {
 		if err != nil || fds[1].Revents != 0 {
 			return
 		}
-		select {
-		case changes <- struct{}{}:
-		default:
-		}
+		wake.Hint(changes)
 	}
 }

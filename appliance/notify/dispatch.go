@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/kit/wake"
 	"signalbox/store"
 )
 
@@ -170,10 +171,7 @@ func (d *dispatcher) launch(ctx context.Context, channelNo int64) error {
 	d.wg.Go(func() {
 		d.attempt(ctx, &out)
 		d.freed <- channelNo
-		select {
-		case d.hint <- struct{}{}:
-		default:
-		}
+		wake.Hint(d.hint)
 	})
 	return nil
 }

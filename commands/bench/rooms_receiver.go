@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/kit/wake"
 	"signalbox/transport/sim/roomclient"
 )
 
@@ -160,16 +161,10 @@ func (v *RoomReceiver) take(data []byte) {
 	v.look()
 	v.room.received.Add(1)
 	if v.room.held.Load() > 0 {
-		select {
-		case v.room.moved <- struct{}{}:
-		default:
-		}
+		wake.Hint(v.room.moved)
 	}
 	if l.Received.Add(1) == l.goal.Load() {
-		select {
-		case l.reached <- struct{}{}:
-		default:
-		}
+		wake.Hint(l.reached)
 	}
 }
 

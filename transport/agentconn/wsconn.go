@@ -16,6 +16,7 @@ import (
 	"signalbox/appliance/agent/action"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/refusal"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/session"
@@ -203,10 +204,7 @@ func (c *wsConn) take() []agentwire.Frame {
 	group := slices.Clone(c.queue[:n])
 	c.queue = slices.Delete(c.queue, 0, n)
 	c.bytes -= size
-	select {
-	case c.space <- struct{}{}:
-	default:
-	}
+	wake.Hint(c.space)
 	return group
 }
 

@@ -27,12 +27,7 @@ func (a *API) awaitNews(c *call, wait time.Duration, look func(watch func(key an
 	timer := a.opts.Clock.NewTimer(wait)
 	defer timer.Stop()
 	woken, watches := make(chan struct{}, 1), map[any]*wake.Watch{}
-	hint := func() {
-		select {
-		case woken <- struct{}{}:
-		default:
-		}
-	}
+	hint := func() { wake.Hint(woken) }
 	defer func() {
 		for _, w := range watches {
 			w.Stop()

@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/daemon/work"
 	"signalbox/appliance/archive/files/copyfile"
+	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/term"
 )
 
@@ -141,10 +142,7 @@ func (in *inbox) data(p []byte) ([]byte, error) {
 		return p[:n], cut(err)
 	}
 	if received >= in.awaited.Load() {
-		select {
-		case in.used <- struct{}{}:
-		default:
-		}
+		wake.Hint(in.used)
 	}
 	return p, nil
 }

@@ -10,6 +10,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"signalbox/appliance/agent/broker"
+	"signalbox/appliance/kit/wake"
 )
 
 // rabbitPublisher finds RabbitMQ's memory and disk alarms, which it announces only to a connection that has published. It then stops
@@ -32,10 +33,7 @@ type rabbitAlarm struct {
 func (a *rabbitAlarm) follow(notices <-chan amqp.Blocking) {
 	for notice := range notices {
 		a.isOn.Store(notice.Active)
-		select {
-		case a.changed <- struct{}{}:
-		default:
-		}
+		wake.Hint(a.changed)
 	}
 }
 

@@ -196,12 +196,7 @@ func (e *eventStream) roomTouched(roomNo int64) {
 	e.nudge()
 }
 
-func (e *eventStream) nudge() {
-	select {
-	case e.hint <- struct{}{}:
-	default:
-	}
-}
+func (e *eventStream) nudge() { wake.Hint(e.hint) }
 
 // take returns what was touched since the last call.
 func (e *eventStream) take() (dirty []int64, changed bool) {

@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/transport"
@@ -91,12 +92,7 @@ type eventStream struct {
 }
 
 // hint wakes the stream. It never blocks.
-func (s *eventStream) hint() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
-}
+func (s *eventStream) hint() { wake.Hint(s.wake) }
 
 // run writes until the stream is over, the client gone, or the server going down: then the body just ends, and the
 // connection stays, detached. It returns what the stream ended for, by the names of sessions.

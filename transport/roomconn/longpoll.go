@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/feed"
@@ -45,15 +46,10 @@ func (v *Server) longPoll(w http.ResponseWriter, r *http.Request, c caller) erro
 func (v *Server) answerPoll(w http.ResponseWriter, r *http.Request, a room.Agent, q pollQuery) error {
 	ctx, cancel := transport.Parked(r.Context())
 	defer cancel()
-	wake := make(chan struct{}, 1)
-	reader := v.feed.NewReader(a.No, func() {
-		select {
-		case wake <- struct{}{}:
-		default:
-		}
-	})
+	woken := make(chan struct{}, 1)
+	reader := v.feed.NewReader(a.No, func() { wake.Hint(woken) })
 	defer reader.Close()
-	frames, err := v.poll(ctx, a, reader, wake, q)
+	frames, err := v.poll(ctx, a, reader, woken, q)
 	if err != nil {
 		return err
 	}
@@ -99,7 +95,7 @@ func parsePoll(r *http.Request) (q pollQuery, err error) {
 }
 
 // poll reads until there is something to tell, the time is over or the server goes down.
-func (v *Server) poll(ctx context.Context, a room.Agent, reader *feed.Reader, wake <-chan struct{}, q pollQuery) ([]json.RawMessage, error) {
+func (v *Server) poll(ctx context.Context, a room.Agent, reader *feed.Reader, woken <-chan struct{}, q pollQuery) ([]json.RawMessage, error) {
 	o, err := reader.Open(ctx, q.start)
 	if err != nil {
 		return nil, failedOpen(err)
@@ -147,7 +143,7 @@ func (v *Server) poll(ctx context.Context, a room.Agent, reader *feed.Reader, wa
 		}
 		cursor = max(cursor, read.Head)
 		select {
-		case <-wake:
+		case <-woken:
 		case <-timer.C():
 			return nil, nil
 		case <-ctx.Done():

@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/room/connection"
 )
 
@@ -71,10 +72,7 @@ func (p *pinger) add(k *socket) {
 	now := p.now()
 	if p.live == 0 {
 		p.last = now
-		select {
-		case p.wake <- struct{}{}:
-		default:
-		}
+		wake.Hint(p.wake)
 	}
 	best := index(p.last)
 	for back := int64(1); back <= spread; back++ {

@@ -14,6 +14,7 @@ import (
 
 	"signalbox/appliance/access/right"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/feed"
@@ -380,7 +381,7 @@ func (c *session) wait(ctx context.Context, held *right.Right, q waitQuery, limi
 	case c.waiting <- struct{}{}:
 		defer func() {
 			<-c.waiting
-			kick(c.news) // for another wait of a shared session
+			wake.Hint(c.news) // for another wait of a shared session
 		}()
 	default:
 		return nil, fault.New(fault.Conflict, "another wait_for_messages of this session is under way")
@@ -426,7 +427,7 @@ func (c *session) startNotifying(ctx context.Context) error {
 		return nil
 	}
 	news := make(chan struct{}, 1)
-	r := c.srv.svc.Feed.NewReader(c.agentNo, func() { kick(news) })
+	r := c.srv.svc.Feed.NewReader(c.agentNo, func() { wake.Hint(news) })
 	o, err := r.Open(ctx, feed.Start{Head: true})
 	if err != nil {
 		r.Close()

@@ -22,6 +22,7 @@ import (
 	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/loopback"
 	"signalbox/appliance/kit/secret"
+	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/transport"
@@ -252,7 +253,7 @@ func (c *session) count(post bool) (done func()) {
 		defer s.mu.Unlock()
 		c.inFlight--
 		if post && c.posts.Add(-1) == 0 {
-			kick(c.answered)
+			wake.Hint(c.answered)
 		}
 		c.lastSeen = s.opts.Clock.Elapsed()
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/feed"
@@ -207,18 +208,10 @@ func (s *Server) start(ctx context.Context, c *session, a room.Agent) {
 	c.started.Store(true)
 }
 
-// kick wakes whoever listens, once.
-func kick(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
 // wake is what the registry and the feed call.
 func (c *session) wake() {
-	kick(c.woken)
-	kick(c.news)
+	wake.Hint(c.woken)
+	wake.Hint(c.news)
 }
 
 // run beats for the session, and ends what it has.

@@ -16,6 +16,7 @@ import (
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/secret"
+	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/room"
 	"signalbox/transport/sim/roomclient"
 )
@@ -75,12 +76,7 @@ func Run(ctx context.Context, o Options) error {
 	return context.Cause(serving)
 }
 
-func (r *runner) hint() {
-	select {
-	case r.hints <- struct{}{}:
-	default:
-	}
-}
+func (r *runner) hint() { wake.Hint(r.hints) }
 
 // listen keeps the agent connected in all its rooms. Runners with the same key share a connection id, so the newest takes over.
 func (r *runner) listen(ctx context.Context) error {

@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/kit/wake"
 )
 
 // sweepGrain is the shortest pause between two rounds: what comes due within it is handled together, so ten thousand
@@ -52,10 +53,7 @@ func (w *sweep) schedule(s *Session, due int64) {
 	}
 	w.mu.Unlock()
 	if first {
-		select {
-		case w.wake <- struct{}{}:
-		default:
-		}
+		wake.Hint(w.wake)
 	}
 }
 

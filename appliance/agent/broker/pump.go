@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/agent/task/ingest"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/kit/wake"
 )
 
 const (
@@ -101,7 +102,7 @@ func (p *pump) run(ctx context.Context) error {
 				return err
 			}
 		case p.hasFailure:
-			signal(urgent)
+			wake.Hint(urgent)
 		}
 		if isDue {
 			p.probe()
@@ -119,18 +120,11 @@ func (p *pump) receive(arrivals chan<- arrival, urgent chan<- struct{}) {
 		a.parse()
 		arrivals <- a
 		if err != nil || a.Probed || a.hasFailure() || len(arrivals) == cap(arrivals) {
-			signal(urgent)
+			wake.Hint(urgent)
 		}
 		if err != nil {
 			return
 		}
-	}
-}
-
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/kit/wake"
 	"signalbox/store"
 )
 
@@ -18,12 +19,7 @@ type buffer struct {
 	isFull  atomic.Bool   // replay waits for an agent to end commands
 }
 
-func (b *buffer) hint() {
-	select {
-	case b.kick <- struct{}{}:
-	default:
-	}
-}
+func (b *buffer) hint() { wake.Hint(b.kick) }
 
 // added tells of a fire that was buffered. Beside others it is no news: no agent could take it, and it expires last.
 func (b *buffer) added() {

@@ -5,6 +5,7 @@ import (
 
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/wire/valid"
+	"signalbox/appliance/kit/wake"
 )
 
 // ReportDisks has control told at once that a root's disk is away, and why. nil says that all are back.
@@ -16,7 +17,7 @@ func (d *Daemon) ReportDisks(away error) {
 	d.mu.Lock()
 	d.diskProblem, d.disksReported = problem, true
 	d.mu.Unlock()
-	poke(d.diskNews)
+	wake.Hint(d.diskNews)
 }
 
 // reportDisks sends a heartbeat ahead of its time for each ReportDisks. A new connection repeats the last one.

@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/kit/wake"
 	"signalbox/store"
 )
 
@@ -59,7 +60,7 @@ func (m *meter) report(p *pb.Progress) {
 	m.latest = filled(m.w, p, m.movedAt)
 	m.latest.BytesPerSecond = m.speed.add(p.GetBytes().GetLogicalDone(), m.d.o.Clock.Elapsed())
 	m.mu.Unlock()
-	poke(m.hint)
+	wake.Hint(m.hint)
 }
 
 // filled adds what the engine knows: clamped fractions and the time of the last movement.

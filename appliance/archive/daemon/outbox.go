@@ -8,6 +8,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/kit/wake"
 	"signalbox/store"
 )
 
@@ -50,14 +51,7 @@ func (s *session) flow(key outboxKey) *flow {
 }
 
 // outboxChanged has the connection, if there is one, look at the outboxes. It does not block.
-func (d *Daemon) outboxChanged() { poke(d.outboxNews) }
-
-func poke(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
+func (d *Daemon) outboxChanged() { wake.Hint(d.outboxNews) }
 
 // eventAck takes in what control has stored and, with go_ahead, that the job is decided and its leases confirmed.
 func (s *session) eventAck(a *pb.JobEventAck) error {

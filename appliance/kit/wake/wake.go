@@ -96,10 +96,15 @@ func (h *Hub) Wake(key any) {
 			w.call()
 			continue
 		}
-		select {
-		case w.c <- struct{}{}:
-		default: // a hint is already waiting
-		}
+		Hint(w.c)
+	}
+}
+
+// Hint leaves a hint in a channel with a buffer of one, unless one is already waiting. It never blocks.
+func Hint(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/fsync"
 	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/kit/wake"
 )
 
 const (
@@ -119,10 +120,7 @@ func (s *Schedule) Retry() {
 		return
 	}
 	s.update(func(st *state) { st.Backup.Wait = s.o.Clock.Now() })
-	select {
-	case s.hint <- struct{}{}:
-	default:
-	}
+	wake.Hint(s.hint)
 }
 
 func (s *Schedule) turn(ctx context.Context) {

@@ -17,6 +17,7 @@ import (
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/ops/pruning"
 	"signalbox/store"
 )
@@ -155,10 +156,7 @@ func (s *Service) SetLimit(ctx context.Context, who access.Principal, c Choice) 
 	s.interrupt()
 	s.mu.Unlock()
 	s.updateWarning()
-	select {
-	case s.changed <- struct{}{}:
-	default:
-	}
+	wake.Hint(s.changed)
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/wake"
 	"signalbox/store"
 )
 
@@ -34,10 +35,7 @@ func (k *keeper) touch(agentNo int64) {
 	k.mu.Lock()
 	k.dirty[agentNo] = struct{}{}
 	k.mu.Unlock()
-	select {
-	case k.hint <- struct{}{}:
-	default:
-	}
+	wake.Hint(k.hint)
 }
 
 // saved reports whether every change of the agent is on disk.

@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/kit/wake"
 	"signalbox/store"
 )
 
@@ -82,12 +83,7 @@ func (e *Editor) eraseIfQuick(ctx context.Context) (done bool, err error) {
 	return err == nil && e.wiped == nil, err
 }
 
-func (e *Editor) wakeBackground() {
-	select {
-	case e.due <- struct{}{}:
-	default:
-	}
-}
+func (e *Editor) wakeBackground() { wake.Hint(e.due) }
 
 func (e *Editor) erase(ctx context.Context, maxPages int) (err error) {
 	if e.wiped == nil {

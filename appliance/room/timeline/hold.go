@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/room/feed"
 	"signalbox/store"
 )
@@ -41,10 +42,7 @@ func (h *holds) add(agentNo int64) {
 		return
 	}
 	h.deadlines[agentNo] = 0
-	select {
-	case h.added <- struct{}{}:
-	default:
-	}
+	wake.Hint(h.added)
 }
 
 func (h *holds) remove(agentNo int64) {

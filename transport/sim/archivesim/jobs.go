@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
+	"signalbox/appliance/kit/wake"
 )
 
 // job is one that the daemon takes part in. One goroutine at a time makes its events.
@@ -230,10 +231,7 @@ func (d *Daemon) acknowledged(a *pb.JobEventAck) {
 	for _, s := range done {
 		d.o.Recorder.acknowledged(at.Sub(s.at))
 	}
-	select {
-	case j.moved <- struct{}{}:
-	default:
-	}
+	wake.Hint(j.moved)
 }
 
 // evidence is what the step would prove.

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+
+	"signalbox/appliance/kit/wake"
 )
 
 // Transport is how a stream is carried.
@@ -223,10 +225,7 @@ func (s *Stream) took(f Frame) {
 		s.queue = append(s.queue, f)
 	}
 	s.mu.Unlock()
-	select {
-	case s.ready <- struct{}{}:
-	default:
-	}
+	wake.Hint(s.ready)
 }
 
 // end records how the stream ended, once, and closes it.

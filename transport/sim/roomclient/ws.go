@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/gorilla/websocket"
+
+	"signalbox/appliance/kit/wake"
 )
 
 // handshakeTimeout bounds the opening of a socket.
@@ -52,10 +54,7 @@ func Dial(ctx context.Context, cfg *Config, o Open) (*Stream, error) {
 func roundTrips(conn *websocket.Conn, done <-chan struct{}) func(context.Context) error {
 	responded := make(chan struct{}, 1)
 	conn.SetPongHandler(func(string) error {
-		select {
-		case responded <- struct{}{}:
-		default:
-		}
+		wake.Hint(responded)
 		return nil
 	})
 	return func(ctx context.Context) error {

@@ -101,12 +101,7 @@ func (s *Service) withWorker(id uuid.UUID, fn func(*worker)) {
 func (s *Service) Run(ctx context.Context) error {
 	hint := make(chan struct{}, 1)
 	for _, key := range []any{Key{}, batch.Key{}, archive.DaemonsKey{}} {
-		defer s.o.Hub.Notify(key, func() {
-			select {
-			case hint <- struct{}{}:
-			default:
-			}
-		}).Stop()
+		defer s.o.Hub.Notify(key, func() { wake.Hint(hint) }).Stop()
 	}
 	s.mu.Lock()
 	s.ctx = ctx

@@ -110,12 +110,7 @@ func (q *Queue) Run(ctx context.Context) error {
 	defer q.work.Wait()
 	hint := make(chan struct{}, 1)
 	for _, key := range []any{Key{}, archive.JobStatesKey{}, archive.DaemonsKey{}} {
-		defer q.o.Hub.Notify(key, func() {
-			select {
-			case hint <- struct{}{}:
-			default:
-			}
-		}).Stop()
+		defer q.o.Hub.Notify(key, func() { wake.Hint(hint) }).Stop()
 	}
 	loop.Loop{Clock: q.o.Clock, Hint: hint, Trouble: q.o.Trouble, Pause: troublePause, MaxPause: time.Minute,
 		Turn: func(ctx context.Context, _ bool) (time.Time, error) { return q.turn(ctx) }}.Run(ctx)

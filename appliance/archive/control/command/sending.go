@@ -248,10 +248,7 @@ func (q *Queue) plan(s *Sending, due time.Duration) {
 	sooner := due != 0 && (q.armed == 0 || due < q.armed)
 	q.mu.Unlock()
 	if sooner {
-		select {
-		case q.poke <- struct{}{}:
-		default:
-		}
+		wake.Hint(q.poke)
 	}
 }
 

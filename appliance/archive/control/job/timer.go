@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/archive/control/decide"
 
 	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/kit/wake"
 	"signalbox/store"
 )
 
@@ -23,12 +24,7 @@ const (
 )
 
 // wake has Run take a turn.
-func (e *Engine) wake() {
-	select {
-	case e.poke <- struct{}{}:
-	default:
-	}
-}
+func (e *Engine) wake() { wake.Hint(e.poke) }
 
 // Run does the background work of the engine until ctx ends: waits that time ends, tasks, and the repetition of go-aheads. It
 // begins with what the database holds, and returns nil.

@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/kit/wake"
 	"signalbox/store"
 )
 
@@ -29,17 +30,12 @@ const (
 // Run carries out the enabled policies until ctx ends.
 func (s *Service) Run(ctx context.Context) error {
 	hint := make(chan struct{}, 1)
-	wake := func() {
-		select {
-		case hint <- struct{}{}:
-		default:
-		}
-	}
+	again := func() { wake.Hint(hint) }
 	for _, key := range []any{batch.Key{}, archive.JobStatesKey{}, archive.DaemonsKey{}, copies.AbsencesKey{}, copies.ComparisonsKey{}, backups.Key{}} {
-		defer s.o.Hub.Notify(key, wake).Stop()
+		defer s.o.Hub.Notify(key, again).Stop()
 	}
 	loop.Loop{Clock: s.o.Clock, Hint: hint, Trouble: s.o.Trouble, Pause: 5 * time.Second, MaxPause: 5 * time.Minute,
-		Turn: func(ctx context.Context, _ bool) (time.Time, error) { return s.turn(ctx, wake) }}.Run(ctx)
+		Turn: func(ctx context.Context, _ bool) (time.Time, error) { return s.turn(ctx, again) }}.Run(ctx)
 	for _, w := range s.watches {
 		w.Stop()
 	}

@@ -304,12 +304,7 @@ func (s *Service) change(ctx context.Context, ref string, fn func(*store.Tx, *wo
 	})
 }
 
-func (s *Service) endRest() {
-	select {
-	case s.changed <- struct{}{}:
-	default:
-	}
-}
+func (s *Service) endRest() { wake.Hint(s.changed) }
 
 // Replace gives a policy another rule. One that is enabled stays so, and plans its jobs anew. Conflict: it could then evict or expire
 // more than so far, and that is not confirmed.

@@ -152,10 +152,7 @@ func (p *Preflight) push(t task) {
 	p.mu.Lock()
 	p.queue = append(p.queue, t)
 	p.mu.Unlock()
-	select {
-	case p.more <- struct{}{}:
-	default:
-	}
+	wake.Hint(p.more)
 }
 
 func (p *Preflight) pop() (task, bool) {

@@ -12,6 +12,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/kit/wake"
 	"signalbox/store"
 )
 
@@ -119,12 +120,7 @@ func (r *Registry) noteClient(tx *store.Tx, d archive.DaemonRef, hb *pb.Heartbea
 }
 
 // rearm tells Run that an earlier time has come up.
-func (r *Registry) rearm() {
-	select {
-	case r.poke <- struct{}{}:
-	default:
-	}
-}
+func (r *Registry) rearm() { wake.Hint(r.poke) }
 
 // Run marks silent daemons offline, ends pauses and stores signs of life, all on one timer, until ctx ends. It returns
 // nil then, with what was not stored stored.

@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/kit/date"
+	"signalbox/appliance/kit/wake"
 	"signalbox/store"
 )
 
@@ -291,7 +292,7 @@ func (s *Scrubber) queueDue(ctx context.Context) error {
 		})
 	}
 	if len(ids) == queueAtOnce {
-		poke(s.work) // there may be more
+		wake.Hint(s.work) // there may be more
 	}
 	return err
 }

@@ -17,6 +17,7 @@ import (
 	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/folder"
+	"signalbox/appliance/kit/wake"
 	"signalbox/store"
 )
 
@@ -280,7 +281,7 @@ func (s *Scrubber) revise(ctx context.Context, id string, change func(*reading) 
 
 func (s *Scrubber) storeReading(tx *store.Tx, r *reading) error {
 	if r.due {
-		tx.Hint(func() { poke(s.work) })
+		tx.Hint(func() { wake.Hint(s.work) })
 	}
 	if err := cmp.Or(putReading(tx, r), putReadFiles(tx, r)); err != nil || !r.queues {
 		return err

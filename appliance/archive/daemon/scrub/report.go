@@ -16,6 +16,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/wire/frame"
 	"signalbox/appliance/archive/wire/valid"
+	"signalbox/appliance/kit/wake"
 	"signalbox/store"
 )
 
@@ -35,7 +36,7 @@ func (s *Scrubber) toTell(ids ...string) {
 	for _, id := range ids {
 		s.untold[id] = true
 	}
-	poke(s.changes)
+	wake.Hint(s.changes)
 }
 
 func (s *Scrubber) nextToTell() (string, bool) {

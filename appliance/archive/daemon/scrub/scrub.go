@@ -22,6 +22,7 @@ import (
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/hours"
 	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/kit/wake"
 	"signalbox/store"
 )
 
@@ -108,20 +109,13 @@ func New(o Options) *Scrubber {
 		told: map[string]time.Time{}, stored: make(chan struct{})}
 }
 
-func poke(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
 // reconsider interrupts the scrub at work, and has the next one chosen.
 func (s *Scrubber) reconsider(change func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	change()
 	s.stop()
-	poke(s.work)
+	wake.Hint(s.work)
 }
 
 // GiveWay implements daemon.Scrubs.
@@ -141,7 +135,7 @@ func (s *Scrubber) Leave(id string) (done func()) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		delete(s.left, id)
-		poke(s.work)
+		wake.Hint(s.work)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/layout"
+	"signalbox/appliance/kit/wake"
 )
 
 // File is one file that the manifest lists.
@@ -276,10 +277,7 @@ func (d *Dir) wrote(i int, offset int64, bytes int) {
 	}
 	d.advance(i, offset)
 	if d.dirtyBytes += int64(bytes); d.dirtyBytes >= flushBytes {
-		select {
-		case d.due <- struct{}{}:
-		default:
-		}
+		wake.Hint(d.due)
 	}
 	d.o.Progress(d.files, d.logical, d.data)
 }

@@ -13,6 +13,7 @@ import (
 
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/kit/wake"
 )
 
 // Tracker is a clock that knows which of the goroutines started through loop.Track are busy.
@@ -114,10 +115,7 @@ func (t *Tracker) update(change func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	change()
-	select {
-	case t.progress <- struct{}{}:
-	default:
-	}
+	wake.Hint(t.progress)
 }
 
 // maxPolls lets Settle return while clients keep the loops busy. Each poll follows a chain of hints at least one loop further.

@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/kit/wake"
 )
 
 const (
@@ -257,12 +258,7 @@ func (o *Ownership) noteLostClaim() {
 	o.wakeUploader()
 }
 
-func (o *Ownership) wakeUploader() {
-	select {
-	case o.hint <- struct{}{}:
-	default:
-	}
-}
+func (o *Ownership) wakeUploader() { wake.Hint(o.hint) }
 
 // outage is why the bucket has not been reached for a while, or not since the start.
 func (o *Ownership) outage() error {
