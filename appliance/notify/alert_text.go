@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"signalbox/appliance/condition"
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/human"
 )
 
@@ -84,7 +85,7 @@ func (a *alert) describeSubject(b *body) {
 		b.FirstAt, b.LastAt = c.Since.UTC(), c.latest().UTC()
 	}
 	for _, c := range a.cases {
-		b.FirstAt = earlier(b.FirstAt, cmp.Or(c.Since.UTC(), b.FirstAt))
+		b.FirstAt = clock.Earlier(b.FirstAt, cmp.Or(c.Since.UTC(), b.FirstAt))
 		if c.Links[IsBackKey] != "" || !c.isEvent() && a.to.isBack(c) {
 			b.Data[IsBackKey] = "true"
 		}

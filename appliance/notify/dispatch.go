@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/kit/wake"
@@ -99,7 +100,7 @@ func (d *dispatcher) step(ctx context.Context) (next time.Time, err error) {
 		switch {
 		case d.busy[c.ChannelNo] || len(d.busy) >= d.opts.Parallel: // looked at again when one is free
 		case c.at().After(now):
-			next = earlier(cmp.Or(next, c.at()), c.at())
+			next = clock.Earlier(cmp.Or(next, c.at()), c.at())
 		default:
 			if err := d.launch(ctx, c.ChannelNo); err != nil {
 				return next, err

@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/task/retry"
 	"signalbox/appliance/condition"
+	"signalbox/appliance/kit/clock"
 	"signalbox/store"
 )
 
@@ -109,7 +110,7 @@ func (b *eventBatch) add(key eventKey, e Event) {
 	next := &storedEvent{Event: e, count: 1}
 	if before := b.pending[key]; before != nil {
 		next.count += before.count
-		next.Since, next.LastAt = earlier(before.Since, e.Since), later(before.LastAt, e.LastAt)
+		next.Since, next.LastAt = clock.Earlier(before.Since, e.Since), clock.Later(before.LastAt, e.LastAt)
 	}
 	b.pending[key] = next
 }
@@ -163,9 +164,6 @@ func ServerEvent(row *condition.Condition, detail string) Event {
 	return Event{Row: row, Group: row.Title, Wording: Wording{Title: "Signalbox: " + row.Title, Detail: detail},
 		Subject: Subject{CaseID: CaseID{row.Name, row.Title}, Pattern: row.Name, Links: map[string]string{"condition": row.Name, "trouble": row.Name}}}
 }
-
-func earlier(a, b time.Time) time.Time { return slices.MinFunc([]time.Time{a, b}, time.Time.Compare) }
-func later(a, b time.Time) time.Time   { return slices.MaxFunc([]time.Time{a, b}, time.Time.Compare) }
 
 // addRetries tells a later message about failures what has become of them meanwhile. It reports whether all are repaired.
 func addRetries(tx store.Reader, failure *Case) (isRepaired bool, err error) {

@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/access"
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
@@ -135,7 +136,7 @@ func (s *Service) NotifyUser(tx *store.Tx, personID uuid.UUID, m RoomMessage) er
 		if err != nil {
 			return err
 		}
-		dueAt = earlier(dueAt, cmp.Or(due, dueAt))
+		dueAt = clock.Earlier(dueAt, cmp.Or(due, dueAt))
 	}
 	b.Text = b.Subject + "\n"
 	if b.URL != nil {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"signalbox/appliance/attention"
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/refusal"
 )
@@ -26,9 +27,7 @@ func (p *archiveControl) checkRefusals(ctx context.Context) (f attention.Finding
 		if !slices.Contains(remedies, r.Remedy) {
 			remedies = append(remedies, r.Remedy)
 		}
-		if r.At().After(f.LastAt) {
-			f.LastAt = r.At()
-		}
+		f.LastAt = clock.Later(f.LastAt, r.At())
 	}
 	for _, d := range known {
 		note(d.Refusal, "Daemon "+d.Name, "For a backup, run the command that `signalbox folders list` prints. "+

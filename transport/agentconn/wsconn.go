@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/action"
 	"signalbox/appliance/agent/command"
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/refusal"
@@ -104,9 +105,7 @@ func newWSConn(w *WebSocket, s *session.Session, id agent.Identity, h *agentwire
 // followedBy makes next answer for the slot's row: of two connections, the one that wrote the row last may be registered
 // first. It runs under the lock of the slots.
 func (c *wsConn) followedBy(next *wsConn) {
-	if c.rowAt.After(next.rowAt) {
-		next.rowAt = c.rowAt
-	}
+	next.rowAt = clock.Later(next.rowAt, c.rowAt)
 }
 
 // closing reports whether the session takes nothing more.

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"time"
 
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/input"
 	"signalbox/appliance/room/media"
@@ -124,9 +125,7 @@ func (b *patientBody) Read(p []byte) (int, error) {
 	if now := time.Now(); now.Sub(b.moved) > time.Second {
 		b.moved = now
 		end := now.Add(uploadPause)
-		if end.After(b.last) {
-			end = b.last
-		}
+		end = clock.Earlier(end, b.last)
 		_ = b.control.SetReadDeadline(end) // not every writer in tests has one
 	}
 	return b.ReadCloser.Read(p)

@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/access/right"
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
@@ -50,9 +51,7 @@ func (s *Service) readGatewayCookie(tx store.Reader, cookie string) (v Visitor, 
 	if t.SessionID != uuid.Nil {
 		v.Session, err = sessionByID(tx, t.SessionID)
 	}
-	if t.ExpiresAt.Before(v.Session.ExpiresAt) {
-		v.Session.ExpiresAt = t.ExpiresAt
-	}
+	v.Session.ExpiresAt = clock.Earlier(v.Session.ExpiresAt, t.ExpiresAt)
 	return v, err
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/room"
 	"signalbox/store"
 )
@@ -73,9 +74,7 @@ func (s *Service) ConfirmWithSSO(ctx context.Context, v Visitor, c Claims, authT
 			m.refusal = notFresh
 			return nil
 		}
-		if authTime.After(tx.Now()) {
-			authTime = tx.Now()
-		}
+		authTime = clock.Earlier(authTime, tx.Now())
 		return s.markConfirmed(ctx, tx, v, authTime)
 	})
 	if err != nil || m.refusal == "" {

@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/action"
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/term"
@@ -287,9 +288,7 @@ func (e *explanation) redispatch() (due, until time.Time, ok bool) {
 	if !action.SafeToRepeat(e.cmd.Action) && len(e.deliveries) > 0 {
 		until = e.deliveries[0].ClaimedAt.Add(e.window)
 	}
-	if until.After(e.cmd.TimeoutAt) {
-		until = e.cmd.TimeoutAt
-	}
+	until = clock.Earlier(until, e.cmd.TimeoutAt)
 	return due, until, !due.After(until)
 }
 

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent/schedule"
+	"signalbox/appliance/kit/clock"
 	"signalbox/store"
 )
 
@@ -96,9 +97,7 @@ func mayLackRunFrom(tx store.Reader, scheduleNo int64, from time.Time) (may bool
 	if err != nil {
 		return false, err
 	}
-	if from.Before(earliest) {
-		from = earliest
-	}
+	from = clock.Later(from, earliest)
 	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM fires f INDEXED BY fires_of_schedule_by_status`+whereMissing+`
 		AND f.schedule_no = ?1)`, scheduleNo, since, from)
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/pattern"
 	"signalbox/appliance/kit/sliced"
 	"signalbox/store"
@@ -35,7 +36,7 @@ func replayAgents(tx store.Reader, r *Rule, out *DryRun) (causes []Example, err 
 	}
 	down, err := downtimes(tx)
 	hours := r.hours()
-	due := func(from time.Time) time.Time { return hours.NextOpen(later(from.Add(r.period()), out.Since)) }
+	due := func(from time.Time) time.Time { return hours.NextOpen(clock.Later(from.Add(r.period()), out.Since)) }
 	for _, a := range absences {
 		if !pattern.Matches(r.Agent, a.name) {
 			continue

@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/loop"
@@ -184,7 +185,7 @@ func (t turn) act(do func(who access.Principal) error) error {
 		return err
 	}
 	if now := t.tx.Now(); freeAt.After(now) { // every waiting run looks when there is room for one, so not more than once a minute
-		return t.wait(later(freeAt, now.Add(time.Minute)), fmt.Sprintf("waiting for the budget of %d an hour", t.rule.BudgetPerHour))
+		return t.wait(clock.Later(freeAt, now.Add(time.Minute)), fmt.Sprintf("waiting for the budget of %d an hour", t.rule.BudgetPerHour))
 	}
 	return do(who)
 }
@@ -345,7 +346,7 @@ func (t turn) withAgent(action string, onlyWitness bool, since time.Time, do fun
 		if err != nil {
 			return err
 		}
-		since := later(since, freeAt)
+		since := clock.Later(since, freeAt)
 		agents, err := t.o.Commands.AbleIn(t.tx, t.run.ProjectNo, action, t.run.Engine)
 		if err != nil {
 			return err

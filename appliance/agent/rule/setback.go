@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/loop"
 	"signalbox/store"
 )
@@ -54,5 +55,5 @@ func (s *Service) offlineSince(a offlineAgent, noticed map[outage]time.Duration)
 	if date := loop.Date(s.o.Clock, at); date.Before(since) {
 		since = date
 	}
-	return later(since, loop.Date(s.o.Clock, s.start))
+	return clock.Later(since, loop.Date(s.o.Clock, s.start))
 }

@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/failure"
 	"signalbox/appliance/agent/task/ingest"
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/kit/pattern"
@@ -211,7 +212,7 @@ func (s *Service) absences(tx store.Reader, projects []int64) (due []absence, ne
 				return nil, next, err
 			}
 			for _, a := range agents {
-				at := r.hours().NextOpen(later(s.offlineSince(a, noticed).Add(r.period()), now))
+				at := r.hours().NextOpen(clock.Later(s.offlineSince(a, noticed).Add(r.period()), now))
 				switch {
 				case !pattern.Matches(r.Agent, a.name):
 				case !at.After(now):
@@ -224,13 +225,6 @@ func (s *Service) absences(tx store.Reader, projects []int64) (due []absence, ne
 	}
 	s.noticed = noticed
 	return due, next, nil
-}
-
-func later(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
 }
 
 // firing is one rule in one transaction.

@@ -5,6 +5,7 @@ import (
 
 	"signalbox/appliance/agent/broker"
 	"signalbox/appliance/agent/task/retry"
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/loop"
 )
@@ -51,7 +52,7 @@ func (t turn) queueKnownAt(countedAt, due time.Time) time.Time {
 	case countedAt.IsZero() || countedAt.After(t.tx.Now()): // the server does not count this queue, or the clock was set back
 		return time.Time{}
 	case countedAt.Before(due):
-		return later(countedAt, loop.Date(t.o.Clock, t.start)).Add(broker.Interval + eventLag)
+		return clock.Later(countedAt, loop.Date(t.o.Clock, t.start)).Add(broker.Interval + eventLag)
 	}
 	return countedAt.Add(eventLag)
 }

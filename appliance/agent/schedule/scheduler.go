@@ -198,11 +198,7 @@ func (s *Scheduler) nextTime(ctx context.Context) (next time.Time, err error) {
 		due, err := schedulesDue(tx, DueQuery{UpTo: now, Limit: len(s.asides) + 1})
 		for _, d := range due {
 			if _, left := s.asides[d.Schedule.No]; !left {
-				at := now
-				if s.catchUpAt.After(at) {
-					at = s.catchUpAt
-				}
-				earlier(at)
+				earlier(clock.Later(now, s.catchUpAt))
 			}
 		}
 		return err

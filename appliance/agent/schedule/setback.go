@@ -13,9 +13,7 @@ func (s *Schedule) countFrom(c clock.Clock, now time.Time) {
 	if date.Disproved(c, s.CreatedAt, now) {
 		s.CreatedAt = now
 	}
-	if s.CreatedAt.After(now) {
-		now = s.CreatedAt
-	}
+	now = clock.Later(now, s.CreatedAt)
 	s.DecidedAt = now.Truncate(time.Second)
 }
 
@@ -26,9 +24,7 @@ func (s *Schedule) rewind(c clock.Clock, now time.Time) {
 	if s.activeSince.After(s.DecidedAt) && !date.Disproved(c, s.activeSince, now) {
 		s.DecidedAt = s.activeSince
 	}
-	if s.DecidedAt.After(decided) {
-		s.DecidedAt = decided
-	}
+	s.DecidedAt = clock.Earlier(s.DecidedAt, decided)
 }
 
 // skipInactive drops the slots that only look missed because the clock was behind: the schedule was not active at their time.

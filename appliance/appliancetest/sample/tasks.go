@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"signalbox/appliance/kit/clock"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/sim/shop"
 )
@@ -145,9 +146,7 @@ func (s *Shop) playDay(end time.Time, hourly string) {
 	shift := untilTimeOfDay(end) // the same busy hours also for the real binary, whose clock cannot be set
 	for from := end.Add(-day); from.Before(end); {
 		to := from.Truncate(step).Add(step)
-		if to.After(end) {
-			to = end
-		}
+		to = clock.Earlier(to, end)
 		var events []shop.Event
 		for range least + int(most*bustle(to.Add(shift))*(0.5+s.random.Float64())) {
 			at := from.Add(time.Duration(s.random.Int64N(int64(to.Sub(from)))) - 30*time.Second)

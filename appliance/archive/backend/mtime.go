@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/kit/clock"
 )
 
 // NewestMtime is the latest mtime of some files, in Unix nanoseconds; 0: none.
@@ -16,9 +17,7 @@ type NewestMtime int64
 // written no later than its ctime.
 func (n *NewestMtime) Add(st beneath.Stat) {
 	written := time.Unix(0, st.CtimeNS)
-	if st.Mtime().Before(written) {
-		written = st.Mtime()
-	}
+	written = clock.Earlier(written, st.Mtime())
 	if st.Mode.IsRegular() && st.Size > 0 && written.Unix() >= archive.EarliestClock {
 		*n = max(*n, NewestMtime(written.UnixNano()))
 	}

@@ -43,7 +43,7 @@ type Clock struct {
 
 // New returns a clock that trusts the machine's until Load is called.
 func New(machine clock.Clock) *Clock {
-	now := later(machine.Now(), earliest)
+	now := clock.Later(machine.Now(), earliest)
 	return &Clock{machine: machine, state: State{Trusted: now, Reached: now}, elapsed: machine.Elapsed()}
 }
 
@@ -141,11 +141,4 @@ func (c *Clock) Idle() (resume func()) { return loop.Idle(c.machine) }
 // Wait implements loop.Tracker.
 func (c *Clock) Wait(ctx context.Context, due <-chan time.Time, hint, otherHint <-chan struct{}) bool {
 	return loop.Wait(ctx, c.machine, due, hint, otherHint)
-}
-
-func later(a, b time.Time) time.Time {
-	if b.After(a) {
-		return b
-	}
-	return a
 }

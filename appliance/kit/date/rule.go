@@ -44,7 +44,7 @@ func Cutoff(c clock.Clock, age time.Duration) time.Time {
 	}
 	cutoff := limit
 	for _, e := range s.Estimates {
-		corrected := later(e.From, limit.Add(-e.Lag))
+		corrected := clock.Later(e.From, limit.Add(-e.Lag))
 		if !corrected.After(e.To) && corrected.Before(cutoff) {
 			cutoff = corrected
 		}
@@ -57,7 +57,7 @@ func Latest(c clock.Clock, stored time.Time) time.Time {
 	latest := stored
 	for _, e := range stateOf(c).Estimates {
 		if !stored.Before(e.From) && !stored.After(e.To) {
-			latest = later(latest, stored.Add(e.Lag))
+			latest = clock.Later(latest, stored.Add(e.Lag))
 		}
 	}
 	return latest
@@ -79,7 +79,9 @@ func Extension(c clock.Clock, stored time.Time, retention time.Duration) time.Du
 }
 
 // AtLeastTrusted returns now, or the trusted date if the clock has been set back from that.
-func AtLeastTrusted(c clock.Clock, now time.Time) time.Time { return later(now, stateOf(c).Trusted) }
+func AtLeastTrusted(c clock.Clock, now time.Time) time.Time {
+	return clock.Later(now, stateOf(c).Trusted)
+}
 
 // Disproved reports whether a stored time came from a clock that was wrongly ahead: that date was never trusted, or an earlier
 // one was confirmed since. For any other time after now, it may be now that is wrong.
@@ -88,7 +90,7 @@ func Disproved(c clock.Clock, stored, now time.Time) bool {
 	if now.Sub(trusted) > MaxGap {
 		return stored.Sub(now) > MaxGap
 	}
-	return stored.Sub(later(trusted, now)) > lease // a crash loses that much of the trusted date
+	return stored.Sub(clock.Later(trusted, now)) > lease // a crash loses that much of the trusted date
 }
 
 // Corroborate confirms a doubted date of the machine if the server, whose date a person confirms, reports much the same.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/loop"
 )
 
@@ -36,7 +37,7 @@ type Estimate struct {
 func (s *State) beginEstimate() {
 	if s.EstimatedSince.IsZero() {
 		// A whole millisecond further on, so that stored times tell estimates from what came before.
-		s.Reached = later(s.Reached, s.Trusted).Truncate(time.Millisecond).Add(time.Millisecond)
+		s.Reached = clock.Later(s.Reached, s.Trusted).Truncate(time.Millisecond).Add(time.Millisecond)
 		s.EstimatedSince = s.Reached
 	}
 }
@@ -85,7 +86,7 @@ func (c *Clock) Save(ctx context.Context) error {
 	if !s.EstimatedSince.IsZero() {
 		ahead = shortLease
 	}
-	now := later(s.Reached, s.Trusted)
+	now := clock.Later(s.Reached, s.Trusted)
 	left := c.saved.Reached.Sub(now)
 	isLeased := left > checkEvery && left <= ahead+checkEvery
 	isSame := s.Trusted.Sub(c.saved.Trusted).Abs() < lease && s.EstimatedSince.Equal(c.saved.EstimatedSince)

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/date"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
@@ -244,9 +245,7 @@ func (f *Feed) sweepAgents(ctx context.Context, agents []int64) (n int, oldest t
 			return n, oldest, err
 		}
 		n, agents = n+removed, agents[done:]
-		if !left.IsZero() && (oldest.IsZero() || left.Before(oldest)) {
-			oldest = left
-		}
+		oldest = clock.Sooner(oldest, left)
 	}
 	return n, oldest, nil
 }

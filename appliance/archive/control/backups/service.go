@@ -132,18 +132,18 @@ func (s *Service) turn(ctx context.Context) (next time.Time, err error) {
 	known := map[uuid.UUID]bool{}
 	for _, r := range restores {
 		known[r.ID] = true
-		next = batch.Earlier(next, s.driveRestore(r))
+		next = clock.Sooner(next, s.driveRestore(r))
 	}
 	for _, b := range all {
 		known[b.ID] = true
 		w := s.workerOf(b.ID)
-		next = batch.Earlier(next, s.driveCheck(b, w))
+		next = clock.Sooner(next, s.driveCheck(b, w))
 		// A scan would record a directory that is half restored.
 		if slices.ContainsFunc(restores, func(r *Restore) bool { return s.workerOf(r.ID).writes == b.sourceAt() }) {
 			w.run.stop()
 			continue
 		}
-		next = batch.Earlier(next, batch.Earlier(s.driveRun(b, w, all), s.driveScrub(b, w, all)))
+		next = clock.Sooner(next, clock.Sooner(s.driveRun(b, w, all), s.driveScrub(b, w, all)))
 	}
 	for id, w := range s.workers {
 		if !known[id] {
@@ -166,10 +166,10 @@ func (t *task) stop() {
 func (s *Service) start(t *task, due time.Time, within string, from, to *batch.Machine, work func(context.Context) error) (next time.Time) {
 	now, lines := s.o.Clock.Now(), [2]*line{s.lineTo(from), s.lineTo(to)}
 	if t.failures > 0 && lines == t.lines && t.retryAt.Sub(now) <= retryPause.Cap {
-		due = latest(due, t.retryAt)
+		due = clock.Later(due, t.retryAt)
 	}
 	if h, _ := hours.Parse(within); !h.Always() { // checked when they were set
-		due = h.NextOpen(latest(due, now))
+		due = h.NextOpen(clock.Later(due, now))
 	}
 	if t.cancel != nil {
 		return time.Time{}
@@ -191,13 +191,6 @@ func (s *Service) start(t *task, due time.Time, within string, from, to *batch.M
 		}
 	})
 	return time.Time{}
-}
-
-func latest(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
 }
 
 // after is an interval after a stored time. One that lies ahead, as after the clock was set back, is overdue.

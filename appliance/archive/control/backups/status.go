@@ -12,6 +12,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/human"
 	"signalbox/store"
 )
@@ -326,7 +327,7 @@ func (j *judge) pending() {
 		j.add(Waiting, "", "", "the daemon of %s is not connected", j.unconnected()[0])
 	case j.Policy.Paused && !j.activity.isRunning:
 		j.add(Waiting, "", "", "its policy, or the whole queue, is paused")
-	case !j.BehindSince.IsZero() && j.now.Sub(latest(j.BehindSince, away.BackAt)) > patience && len(j.findings) == 0:
+	case !j.BehindSince.IsZero() && j.now.Sub(clock.Later(j.BehindSince, away.BackAt)) > patience && len(j.findings) == 0:
 		j.add(AtRisk, Blocked, j.policyCommand("show"), "changes have waited %s for their copy", human.FlooredSpan(j.now.Sub(j.BehindSince)))
 	case j.Scanned.State == "":
 		j.add(Copying, "", "", "reading the directory")

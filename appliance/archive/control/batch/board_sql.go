@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/route"
 	"signalbox/appliance/archive/jobsql"
+	"signalbox/appliance/kit/clock"
 	"signalbox/store"
 )
 
@@ -77,7 +78,7 @@ func selectNextPurges(tx store.Reader) (map[int64]time.Time, error) {
 			at                 time.Time
 		)
 		err := row.Scan(&sourceNo, &targetNo, &at)
-		next[sourceNo], next[targetNo] = Earlier(next[sourceNo], at), Earlier(next[targetNo], at)
+		next[sourceNo], next[targetNo] = clock.Sooner(next[sourceNo], at), clock.Sooner(next[targetNo], at)
 		return err
 	}, `SELECT source_daemon_no, target_daemon_no, retain_until FROM archive_jobs WHERE `+jobsql.Open+` AND `+jobsql.ForRetention)
 }

@@ -160,7 +160,7 @@ func (q *Queue) turn(ctx context.Context) (next time.Time, err error) {
 			if err != nil {
 				return err
 			}
-			next = Earlier(next, due)
+			next = clock.Sooner(next, due)
 			for _, it := range items {
 				if _, busy := checking[it.No]; !busy && board.waits(&b, &it).String() == "" {
 					board.count(it.SourceNo, it.TargetNo, true)
@@ -171,14 +171,6 @@ func (q *Queue) turn(ctx context.Context) (next time.Time, err error) {
 		return nil
 	})
 	return next, err
-}
-
-// Earlier is the earlier of two times, of which zero is never.
-func Earlier(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
-		return b
-	}
-	return a
 }
 
 // candidates reads the items of a batch that may be next, in their order, and when time alone brings more.
@@ -208,7 +200,7 @@ func candidates(tx store.Reader, board *board, b *Batch, checking int) (items []
 			if err != nil {
 				return nil, due, err
 			}
-			due = Earlier(due, at)
+			due = clock.Sooner(due, at)
 		}
 	}
 	slices.SortFunc(items, func(a, b Item) int { return int(a.Position - b.Position) })

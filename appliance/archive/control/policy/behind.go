@@ -7,8 +7,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/kit/clock"
 	"signalbox/store"
 )
 
@@ -151,7 +151,7 @@ func (s *Service) LastChecked(ctx context.Context) (all map[int64]time.Time, err
 		}
 		list, err := s.o.Backups.Load(tx)
 		for _, b := range list {
-			all[b.Policy.No] = batch.Earlier(all[b.Policy.No], b.Scanned.At)
+			all[b.Policy.No] = clock.Sooner(all[b.Policy.No], b.Scanned.At)
 		}
 		return err
 	})

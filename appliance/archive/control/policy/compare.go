@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/kit/clock"
 	"signalbox/store"
 )
 
@@ -122,7 +123,7 @@ func (ws *waits) note(w *world) {
 			w.unwished = append(w.unwished, wish)
 		}
 		// A stored tree may stand in for that of a daemon which is offline, so that one is waited for as long as any other.
-		since[id] = batch.Earlier(ws.since[id], w.now)
+		since[id] = clock.Sooner(ws.since[id], w.now)
 		if since[id].After(w.comparing[wish.Key]) {
 			w.comparing[wish.Key] = since[id]
 		}

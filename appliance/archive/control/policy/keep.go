@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/job"
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/term"
 )
@@ -88,7 +89,7 @@ func (o *outcome) note(other outcome) {
 	if o.problem == "" {
 		o.problem, o.kind, o.targetNo = other.problem, other.kind, other.targetNo
 	}
-	o.retryAt = batch.Earlier(o.retryAt, other.retryAt)
+	o.retryAt = clock.Sooner(o.retryAt, other.retryAt)
 }
 
 // startsSooner reports whether a should overtake b. Content has one step at a time, so one that cannot start delays every copy.
@@ -119,7 +120,7 @@ func (pl *planner) furtherCopy(c *copies.Content, out outcome) outcome {
 			return o
 		}
 		refusal.note(o)
-		out.retryAt = batch.Earlier(out.retryAt, o.retryAt)
+		out.retryAt = clock.Sooner(out.retryAt, o.retryAt)
 		if o.step != nil && (best == nil || pl.better(c, o.step, best)) {
 			best = o.step
 		}

@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/loop"
 	"signalbox/store"
@@ -126,7 +127,7 @@ func (s *Service) stale(w *world) (daemons []*batch.Machine, next time.Time) {
 				at = retry
 			}
 			if at.After(w.now) {
-				next = batch.Earlier(next, at)
+				next = clock.Sooner(next, at)
 			} else {
 				daemons = append(daemons, m)
 			}
@@ -170,9 +171,7 @@ func (w *world) glances() (_ map[int64]*glance, next time.Time) {
 		if len(g.ids) < maxGlance && !slices.Contains(g.ids, id) {
 			g.ids = append(g.ids, id)
 		}
-		if since.After(g.since) {
-			g.since = since
-		}
+		g.since = clock.Later(g.since, since)
 	}
 	for no, u := range w.unhashed { // a changed folder is listed again only once it is hashed
 		for _, r := range u.Named {
@@ -188,7 +187,7 @@ func (w *world) glances() (_ map[int64]*glance, next time.Time) {
 			if commit := w.commits.OfJob(a.jobNo); no == a.targetNo && commit != nil {
 				made := w.folders.byID[spot{no, commit.Copy.GetResourceId()}].Copy
 				if until := a.endedAt.Add(afterRelisting); made != nil && made.Relisting && w.now.Before(until) {
-					next = batch.Earlier(next, until)
+					next = clock.Sooner(next, until)
 					continue
 				}
 				add(no, commit.Copy.GetResourceId(), a.endedAt)
@@ -218,7 +217,7 @@ func (s *Service) glanceAt(ctx context.Context, w *world) (next time.Time) {
 			last, s.lastGlance[no] = w.now, w.now
 			_ = s.ask(ctx, w.machines[no].ID, resources(g.ids...)) // an answer wakes the next turn; without one it is asked again
 		}
-		next = batch.Earlier(next, last.Add(max(last.Sub(g.since), firstGlance)))
+		next = clock.Sooner(next, last.Add(max(last.Sub(g.since), firstGlance)))
 	}
 	return next
 }

@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/kit/wake"
 	"signalbox/store"
@@ -79,17 +80,17 @@ func (s *Service) turn(ctx context.Context, wake func()) (next time.Time, err er
 		}
 		plan := w.plan(p)
 		for i := range plan.Decisions {
-			next = batch.Earlier(next, plan.Decisions[i].RetryAt)
+			next = clock.Sooner(next, plan.Decisions[i].RetryAt)
 		}
 		if err := s.carryOut(ctx, w, p, plan); err != nil {
 			return next, err
 		}
 	}
 	if len(w.backups) > 0 { // some troubles begin with time alone
-		next = batch.Earlier(next, w.now.Add(time.Hour))
+		next = clock.Sooner(next, w.now.Add(time.Hour))
 	}
 	s.look(ctx, s.written(w))
-	next = batch.Earlier(next, s.glanceAt(ctx, w))
+	next = clock.Sooner(next, s.glanceAt(ctx, w))
 	s.rest(ctx, time.Duration(len(w.contents))*restEach)
 	return next, nil
 }

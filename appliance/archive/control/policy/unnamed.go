@@ -8,6 +8,7 @@ import (
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/route"
+	"signalbox/appliance/kit/clock"
 )
 
 // When a policy may copy to a daemon that it does not name.
@@ -19,7 +20,7 @@ func (w *world) setRoutes(routes []route.View) {
 		k := way{r.Source.Ref.No, r.Target.Ref.No}
 		w.routes[k] = w.routes[k] || r.Verdict.Ready
 		if archive.IsAutoRouteName(r.Name) {
-			w.autoRouted[k] = batch.Earlier(w.autoRouted[k], r.CreatedAt)
+			w.autoRouted[k] = clock.Sooner(w.autoRouted[k], r.CreatedAt)
 		} else {
 			byUser = append(byUser, k)
 		}

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"signalbox/appliance/kit/clock"
 )
 
 // Point is a state to which a generation can be restored.
@@ -62,9 +64,7 @@ func lastPoint(files []file, limit time.Time) (p Point) {
 		}
 	}
 	p.At = arrived[p.transaction]
-	if p.At.After(limit) {
-		p.At = limit
-	}
+	p.At = clock.Earlier(p.At, limit)
 	return p
 }
 

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"signalbox/appliance/config"
+	"signalbox/appliance/kit/clock"
 )
 
 // Predecessor is the server that a recovery replaces.
@@ -18,9 +19,7 @@ type Predecessor struct {
 func (r *run) predecessor() Predecessor {
 	p := Predecessor{Host: r.Kit.Host, Config: *r.cfg, LastActive: r.Source.At, Stops: r.bucket != nil}
 	note := func(at time.Time) {
-		if at.After(p.LastActive) {
-			p.LastActive = at
-		}
+		p.LastActive = clock.Later(p.LastActive, at)
 	}
 	note(r.Kit.CreatedAt)
 	for _, h := range r.histories {
