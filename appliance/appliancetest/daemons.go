@@ -61,9 +61,6 @@ func SeesOutboxOf(other *Machine) MachineOption {
 	}
 }
 
-// WithMachine changes the machine's configuration.
-func WithMachine(change func(*Machine)) MachineOption { return func(m *Machine) { change(m) } }
-
 // Through has the daemon reach control through the proxy.
 func Through(p *Proxy) MachineOption {
 	return func(m *Machine) { m.Config.Control = "ws" + strings.TrimPrefix(p.URL(), "http") + "/daemon/v2" }
@@ -272,6 +269,3 @@ func (m *Machine) Restart() {
 	m.Stop()
 	m.Start()
 }
-
-// Host is the running daemon.
-func (m *Machine) Host() *daemonhost.Host { return m.host }

@@ -205,9 +205,6 @@ func (l *Link) Passed(w Way) int64 { return l.passed[w].Load() }
 // Release ends a stall for good.
 func (l *Link) Release() { l.free.Do(func() { close(l.released) }) }
 
-// Done is closed when both ways are over.
-func (l *Link) Done() <-chan struct{} { return l.done }
-
 // Break resets the connection on both sides.
 func (l *Link) Break() {
 	l.mu.Lock()

@@ -5,7 +5,6 @@ import "time"
 // Liveness and delivery defaults (archive 2.5). A daemon uses the values it receives.
 const (
 	HeartbeatInterval    = 15 * time.Second
-	OfflineThreshold     = 45 * time.Second
 	StableReset          = 60 * time.Second
 	ReconnectInitial     = 1 * time.Second
 	ReconnectCap         = 60 * time.Second

@@ -14,7 +14,6 @@ type Trigger string
 
 // The triggers that this package treats apart; package trigger has all. The last three mark messages of no notification rule.
 const (
-	TaskFailed     Trigger = "task_failed"
 	SystemTrouble  Trigger = condition.SystemTrouble
 	NeedsAttention Trigger = trigger.NeedsAttention
 	Automation     Trigger = "automation"

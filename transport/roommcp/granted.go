@@ -34,9 +34,6 @@ type GrantedCall struct {
 	Args  json.RawMessage  // an object, which the tool validates
 }
 
-// Prove returns who calls, for the REST API's client.
-func (c GrantedCall) Prove(context.Context) (access.Principal, error) { return c.Who, nil }
-
 func (t GrantedTool) offeredTo(who access.Principal) bool {
 	return (t.NeedsNoGrant || who.Kind != access.KindRoomAgent || len(who.Grants) > 0) && t.Offered(who)
 }

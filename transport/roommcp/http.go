@@ -203,7 +203,7 @@ func (s *Server) admit(r *http.Request) (c caller, done func(), err error) {
 // checkOrigin refuses other sites' pages (see the package comment).
 func (s *Server) checkOrigin(r *http.Request) error {
 	origin := r.Header.Get("Origin")
-	if origin == "" || s.origins[origin] {
+	if origin == "" {
 		return nil
 	}
 	refused := fault.New(fault.Forbidden, "Origin: this site may not call the endpoint")

@@ -68,7 +68,6 @@ type Options struct {
 	MaxSessions int           // of all agents
 	PerAgent    int           // of one agent
 	MaxBody     int64         // bytes of a request; 0: the library's 4 MiB
-	Origins     []string      // of browsers that may call beside the endpoint's own host
 	Clock       clock.Clock
 	Log         zerolog.Logger
 	Metrics     Metrics // nil: nothing is counted
@@ -80,9 +79,8 @@ type Server struct {
 	opts        Options
 	handler     http.Handler
 	sessionless http.Handler
-	runs        http.Handler // for run tokens
-	keys        http.Handler // for API keys
-	origins     map[string]bool
+	runs        http.Handler      // for run tokens
+	keys        http.Handler      // for API keys
 	revived     map[string]string // the SDK's session id by connection id; only Revive writes it
 
 	mu       sync.Mutex
@@ -111,10 +109,7 @@ func New(s Services, o Options) *Server {
 	if o.Metrics == nil {
 		o.Metrics = noMetrics{}
 	}
-	srv := &Server{svc: s, opts: o, sessions: map[string]*session{}, origins: map[string]bool{}, revived: map[string]string{}}
-	for _, origin := range o.Origins {
-		srv.origins[origin] = true
-	}
+	srv := &Server{svc: s, opts: o, sessions: map[string]*session{}, revived: map[string]string{}}
 	server := sync.OnceValue(srv.newMCP) // the SDK takes milliseconds to check the tools' schemas
 	handler := func(server func() *mcp.Server, stateless bool) http.Handler {
 		sdk := mcp.NewStreamableHTTPHandler(func(*http.Request) *mcp.Server { return server() }, &mcp.StreamableHTTPOptions{

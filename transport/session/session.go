@@ -121,9 +121,6 @@ type frame struct {
 	data []byte
 }
 
-// ID is unique in the process and grows with time.
-func (s *Session) ID() uint64 { return s.id }
-
 // Kind is the plane's kind.
 func (s *Session) Kind() string { return s.plane.opts.Kind }
 

@@ -82,7 +82,6 @@ func NameUUID(name []byte) (id uuid.UUID) {
 // The types of frames that agents send (agents D.1).
 const (
 	FrameHello         = "hello"
-	FrameHelloAck      = "hello_ack"
 	FrameEventBatch    = "event_batch"
 	FrameEventBatchAck = "event_batch_ack"
 	FrameHeartbeat     = "heartbeat"

@@ -37,12 +37,6 @@ type Stream struct {
 // Generation is the one issued to this attach.
 func (s *Stream) Generation() int64 { return s.generation }
 
-// Scope, Filter, Protocol and Declared are those of this attach.
-func (s *Stream) Scope() Scope { return s.scope }
-
-// Filter is which events are delivered.
-func (s *Stream) Filter() Filter { return s.filter }
-
 // Info returns the connection as it stands.
 func (s *Stream) Info() Info {
 	a := s.conn.agent

@@ -92,32 +92,6 @@ func (d *Directory) Attach(ctx context.Context, by room.Actor, id, reference uui
 	})
 }
 
-// Detach takes a reference out of a room. NotFound when it is not in it.
-func (d *Directory) Detach(ctx context.Context, by room.Actor, id, reference uuid.UUID) error {
-	return d.st.Update(ctx, "detach reference", func(tx *store.Tx) error {
-		r, err := writable(tx, by, id)
-		if err != nil {
-			return err
-		}
-		ref, err := referenceFor(tx, reference)
-		if err != nil {
-			return err
-		}
-		was, err := detachReference(tx, r.No, ref.No)
-		if err != nil {
-			return err
-		}
-		if !was {
-			if _, err := readableReference(tx, by, reference); err != nil {
-				return err
-			}
-			return fault.New(fault.NotFound, "reference %q is not attached to room %q", ref.Name, r.Name)
-		}
-		return d.record(ctx, tx, by, "room.reference_detached", "room", id, map[string]any{"reference": ref.Name,
-			"reference_id": reference.String()})
-	})
-}
-
 // Reference finds a reference that the actor may read.
 func (d *Directory) Reference(ctx context.Context, by room.Actor, id uuid.UUID) (r Reference, err error) {
 	err = d.st.View(ctx, func(tx store.Reader) error {

@@ -114,12 +114,6 @@ func attachReference(tx *store.Tx, roomNo, referenceNo int64) error {
 		roomNo, referenceNo)
 }
 
-// detachReference reports whether the reference was attached.
-func detachReference(tx *store.Tx, roomNo, referenceNo int64) (bool, error) {
-	res, err := tx.Exec(`DELETE FROM room_reference_uses WHERE room_no = ? AND room_reference_no = ?`, roomNo, referenceNo)
-	return res.RowsAffected() > 0, err
-}
-
 const documentColumns = `d.room_document_no, d.id, r.room_no, r.id, r.name, d.name, d.description, d.instructions, d.scope,
 	length(CAST(d.content AS BLOB)), d.created_by, d.created_at, d.updated_at`
 

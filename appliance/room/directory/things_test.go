@@ -125,11 +125,6 @@ func TestReferences(t *testing.T) {
 		r.wants("attach", r.Attach(r.ctx(), r.owls, den.ID, ref.ID), fault.NotFound, "not found")
 		r.wants("unknown", r.Attach(r.ctx(), r.ann.Actor(), den.ID, uuid.New()), fault.NotFound, "reference")
 	})
-	r.ok("detach", r.Detach(r.ctx(), r.ann.Actor(), den.ID, ref.ID))
-	r.wants("detach again", r.Detach(r.ctx(), r.ann.Actor(), den.ID, ref.ID), fault.NotFound, "not attached")
-	if list, err := r.ReferencesOf(r.ctx(), r.owls, den.ID); err != nil || len(list) != 0 {
-		t.Errorf("after the detach %v %v", list, err)
-	}
 }
 
 func TestDocuments(t *testing.T) {

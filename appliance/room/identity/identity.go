@@ -54,8 +54,6 @@ type Options struct {
 	Trouble func(op string, err error)
 	// NoPasswords refuses to check or set any password.
 	NoPasswords bool
-	// Hashers is how many passwords are hashed at once; each takes about 19 MiB. 0 is 2.
-	Hashers int
 	// CheapHashes makes passwords cost next to nothing, for tests that are about something else. No setting leads here.
 	CheapHashes bool
 }
@@ -95,7 +93,7 @@ func New(st store.Lane, log *audit.Log, keys Keys, o Options) *Identity {
 	if o.Trouble == nil {
 		o.Trouble = func(string, error) {}
 	}
-	hasher := newHasher(o.Hashers)
+	hasher := newHasher(hashers)
 	if o.CheapHashes {
 		hasher.params = cheap
 	}

@@ -59,10 +59,10 @@ type hasher struct {
 	params  params
 }
 
+// hashers is how many passwords are hashed at once; each takes about 19 MiB.
+const hashers = 2
+
 func newHasher(slots int) *hasher {
-	if slots <= 0 {
-		slots = 2
-	}
 	return &hasher{slots: make(chan struct{}, slots), params: today}
 }
 

@@ -15,7 +15,7 @@ import (
 
 func TestHashIsPHC(t *testing.T) {
 	t.Parallel()
-	h := newHasher(0)
+	h := newHasher(hashers)
 	if cap(h.slots) != 2 {
 		t.Errorf("%d slots", cap(h.slots))
 	}
@@ -178,7 +178,7 @@ func TestAttemptsCountWhileUndecided(t *testing.T) {
 func TestPasswordInAnyUnicodeForm(t *testing.T) {
 	t.Parallel()
 	const composed, decomposed, mixed = "gr\u00fcn in k\u00f6ln", "gru\u0308n in ko\u0308ln", "gr\u00fcn in ko\u0308ln"
-	h, salt := newHasher(0), make([]byte, cheap.salt)
+	h, salt := newHasher(hashers), make([]byte, cheap.salt)
 	h.params = cheap
 	expect := func(stored, typed string, wantOK, wantStale bool) {
 		t.Helper()

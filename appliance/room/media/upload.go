@@ -162,9 +162,6 @@ func (h *headWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Count is how many files have been added.
-func (u *Upload) Count() int { return len(u.files) }
-
 // Save gives the files their names and commits their rows; it returns them in the order they were added, ready for a
 // message. They wait UnusedAge for one to name them.
 func (u *Upload) Save(ctx context.Context) (_ []room.Attachment, err error) {
