@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	"signalbox/appliance/kit/fault"
 )
 
@@ -180,3 +182,17 @@ func writeBody(w http.ResponseWriter, status int, body []byte) {
 }
 
 func ceilSeconds(d time.Duration) int64 { return int64(math.Ceil(d.Seconds())) }
+
+// LogFailure logs a failed request with the cause, which the caller is not told. What callers do wrong, and that they have gone away,
+// is for debugging only.
+func LogFailure(log zerolog.Logger, r *http.Request, err error, hasGone bool, msg string) {
+	level := zerolog.DebugLevel
+	switch code := fault.CodeOf(err); {
+	case hasGone:
+	case code == fault.Unavailable:
+		level = zerolog.WarnLevel
+	case code == fault.Internal, code == fault.Corrupt, code == fault.OutcomeUnknown:
+		level = zerolog.ErrorLevel
+	}
+	log.WithLevel(level).Err(err).Str("request", RequestID(r.Context())).Str("method", r.Method).Str("path", r.URL.Path).Msg(msg)
+}

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+
+	"signalbox/appliance/kit/fault"
 )
 
 // ChannelType is the kind of a room (rooms D.1).
@@ -187,3 +189,12 @@ func (c *Cast) Member(agentNo int64) *Member {
 
 // MaxUnread is how many of a room's newest unread messages are counted, and searched for mentions.
 const MaxUnread = 100
+
+// NewID makes an id that sorts by its time.
+func NewID() (uuid.UUID, error) {
+	id, err := uuid.NewV7()
+	if err != nil {
+		return uuid.Nil, fault.Wrap(fault.Internal, err, "make an id")
+	}
+	return id, nil
+}

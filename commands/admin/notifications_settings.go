@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/notify"
 	"signalbox/commands/cli"
+	"signalbox/transport"
 	"signalbox/transport/notifysend"
 )
 
@@ -104,7 +105,7 @@ func (f *channelFlags) settings(o *cli.Options, kind string) (_ json.RawMessage,
 			return nil, err
 		}
 	}
-	return cli.Marshal(out)
+	return transport.EncodeJSON(out)
 }
 
 // settingFile reads a document whole, and of anything else the first line.

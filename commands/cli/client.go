@@ -305,7 +305,7 @@ func (c *Client) Send(ctx context.Context, method, path string, query url.Values
 	}
 	var reader io.Reader
 	if body != nil {
-		text, err := Marshal(body)
+		text, err := transport.EncodeJSON(body)
 		if err != nil {
 			return nil, fmt.Errorf("encode request: %w", err)
 		}

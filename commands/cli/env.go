@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"signalbox/transport"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/certs"
 )
@@ -26,7 +27,7 @@ func (e EnvList) MarshalJSON() ([]byte, error) {
 		if i > 0 {
 			b.WriteByte(',')
 		}
-		value, err := Marshal(pair[1])
+		value, err := transport.EncodeJSON(pair[1])
 		if err != nil {
 			return nil, err
 		}

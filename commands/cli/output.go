@@ -12,6 +12,7 @@ import (
 
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/input"
+	"signalbox/transport"
 	"signalbox/transport/api/shape"
 )
 
@@ -91,7 +92,7 @@ func encodeObject(fields []field) ([]byte, error) {
 	var buf bytes.Buffer
 	fmt.Fprintf(&buf, `{"schema_version":%d`, schemaVersion)
 	for _, f := range fields {
-		value, err := Marshal(f.value)
+		value, err := transport.EncodeJSON(f.value)
 		if err != nil {
 			return nil, fmt.Errorf("encode %s: %w", f.name, err)
 		}
@@ -100,17 +101,6 @@ func encodeObject(fields []field) ([]byte, error) {
 	}
 	buf.WriteByte('}')
 	return buf.Bytes(), nil
-}
-
-// Marshal encodes on one line and leaves <, > and & as they are: the output is for programs, not for a page.
-func Marshal(v any) ([]byte, error) {
-	var buf bytes.Buffer
-	enc := json.NewEncoder(&buf)
-	enc.SetEscapeHTML(false)
-	if err := enc.Encode(v); err != nil {
-		return nil, err
-	}
-	return bytes.TrimRight(buf.Bytes(), "\n"), nil
 }
 
 // Say writes a line of talk to stderr.

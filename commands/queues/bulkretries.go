@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance/agent/task/retry"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/commands/cli"
+	"signalbox/transport"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
@@ -263,7 +264,7 @@ func watchBulkRetry(ctx context.Context, o *cli.Options, s *cli.Scope, b cli.Rec
 			shown = line
 		}
 		if o.JSON {
-			line, err := cli.Marshal(b)
+			line, err := transport.EncodeJSON(b)
 			if err != nil {
 				return err
 			}

@@ -19,6 +19,7 @@ import (
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
 	"signalbox/commands/cli"
+	"signalbox/transport"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
@@ -41,7 +42,7 @@ func (r issueRequest) timeToShow() time.Duration {
 
 // genericRequest goes to the route that takes any action.
 func genericRequest(action, targetType, targetID string, payload any) (issueRequest, error) {
-	text, err := cli.Marshal(payload)
+	text, err := transport.EncodeJSON(payload)
 	return issueRequest{body: &shape.NewCommand{Action: action, TargetType: targetType, TargetID: targetID, Payload: text}}, err
 }
 

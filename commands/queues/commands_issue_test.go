@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/kit/rawjson"
 	"signalbox/commands/cli"
+	"signalbox/transport"
 	"signalbox/transport/api/shape"
 )
 
@@ -32,7 +33,7 @@ func verbRequest(t *testing.T, line string) (route string, body []byte) {
 			t.Fatalf("%s: %v", line, err)
 		}
 		req.body.Options().AgentID = "11111111-1111-4111-8111-111111111111"
-		body, err := cli.Marshal(req.body)
+		body, err := transport.EncodeJSON(req.body)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -19,6 +19,7 @@ import (
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/input"
 	"signalbox/commands/cli"
+	"signalbox/transport"
 	"signalbox/transport/api/shape"
 )
 
@@ -125,7 +126,7 @@ func (f *scheduleFile) request(flags *importFlags) (*shape.RawScheduleImport, er
 	if flags.prune && f.partial {
 		return nil, cli.Usagef("--prune: %s may hold only some of its source's schedules; list them all, with a higher --limit", f.path)
 	}
-	list, err := cli.Marshal(f.schedules)
+	list, err := transport.EncodeJSON(f.schedules)
 	if err != nil {
 		return nil, err
 	}
@@ -174,7 +175,7 @@ func jsonOrTOML(path, text string) ([]byte, error) {
 	if _, err := keepFloats("", table); err != nil {
 		return nil, err
 	}
-	return cli.Marshal(table)
+	return transport.EncodeJSON(table)
 }
 
 func readTOML(source []byte) (map[string]any, error) {

@@ -43,7 +43,7 @@ func AppendHello(dst []byte, h *Hello) []byte {
 		dst = strconv.AppendInt(append(dst, `,"worker_pid":`...), *h.WorkerPID, 10)
 	}
 	if h.WorkerStartedAt != nil {
-		dst = append(AppendTime(append(dst, `,"worker_started_at":"`...), *h.WorkerStartedAt), '"')
+		dst = append(rawjson.AppendTime(append(dst, `,"worker_started_at":"`...), *h.WorkerStartedAt), '"')
 	}
 	dst = appendStrings(append(dst, `,"runtime_features":`...), h.RuntimeFeatures)
 	return append(dst, `}}`...)

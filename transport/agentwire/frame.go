@@ -171,7 +171,7 @@ func (f *Frame) read(root rawjson.Value) error {
 	f.ID, _ = m.id.Str()
 	f.TS, _ = m.ts.Str()
 	f.Payload = m.payload
-	if t, err := ParseTime(f.TS); err == nil {
+	if t, err := rawjson.ParseTime(f.TS); err == nil {
 		f.Time = t
 	}
 	if f.Type != "" && f.Unsigned() {

@@ -89,7 +89,7 @@ func FuzzParseTime(f *testing.F) {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
-		got, err := ParseTime(s)
+		got, err := rawjson.ParseTime(s)
 		if err != nil {
 			return
 		}
@@ -100,7 +100,7 @@ func FuzzParseTime(f *testing.F) {
 		if y := got.Year(); y < 1 || y > 9999 {
 			return
 		}
-		if back, err := ParseTime(string(AppendTime(nil, got))); err != nil || !back.Equal(got.Truncate(time.Microsecond)) {
+		if back, err := rawjson.ParseTime(string(rawjson.AppendTime(nil, got))); err != nil || !back.Equal(got.Truncate(time.Microsecond)) {
 			t.Fatalf("%s: written and read again as %v, %v", s, back, err)
 		}
 	})

@@ -26,7 +26,7 @@ func AppendHelloAck(dst []byte, now time.Time, a HelloAck) []byte {
 	dst = append(dst, `{"v":2,"id":"hack_`...)
 	dst = hex.AppendEncode(dst, a.SessionID[:6])
 	dst = append(dst, `","ts":"`...)
-	dst = AppendTime(dst, now)
+	dst = rawjson.AppendTime(dst, now)
 	dst = append(dst, `","type":"hello_ack","payload":{"protocol_version":"`+ProtocolVersion+`","brain_version":`...)
 	dst = rawjson.AppendString(dst, truncate.Runes(a.BrainVersion, 40))
 	dst = append(dst, `,"agent_id":"`...)

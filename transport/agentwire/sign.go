@@ -86,7 +86,7 @@ func (s *Signer) Sign(now time.Time, typ Type, id string, payload []byte) []byte
 	s.mac.Write(s.sessionID)
 	s.mac.Write(comma)
 	from = len(out)
-	out = AppendTime(append(out, `"ts":"`...), now)
+	out = rawjson.AppendTime(append(out, `"ts":"`...), now)
 	out = append(append(append(out, `","type":"`...), typ...), `","v":2}`...)
 	s.mac.Write(out[from:])
 

@@ -174,19 +174,8 @@ func (a *API) cutOff(c *call, err error) {
 	panic(http.ErrAbortHandler)
 }
 
-// logTrouble logs an error that the caller is not told the cause of. What callers do wrong, and that they go away, is
-// for debugging only.
 func (a *API) logTrouble(r *http.Request, err error, msg string) {
-	level := zerolog.DebugLevel
-	switch code := fault.CodeOf(err); {
-	case r.Context().Err() != nil || isNetwork(err):
-	case code == fault.Unavailable:
-		level = zerolog.WarnLevel
-	case code == fault.Internal, code == fault.Corrupt, code == fault.OutcomeUnknown:
-		level = zerolog.ErrorLevel
-	}
-	a.opts.Log.WithLevel(level).Err(err).Str("request", transport.RequestID(r.Context())).Str("method", r.Method).
-		Str("path", r.URL.Path).Msg(msg)
+	transport.LogFailure(a.opts.Log, r, err, r.Context().Err() != nil || isNetwork(err), msg)
 }
 
 // isNetwork reports whether the error is of the connection to the peer.

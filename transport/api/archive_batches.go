@@ -240,7 +240,7 @@ func operationWord(r *job.Request) string {
 	case r.Refresh:
 		return "refresh"
 	}
-	return enumText(r.Operation)
+	return archive.Word(r.Operation)
 }
 
 func showBatchItem(v *batch.ItemView) shape.BatchItem {

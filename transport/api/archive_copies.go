@@ -6,6 +6,7 @@ import (
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
@@ -191,7 +192,7 @@ func showCopy(x *copies.Copy) shape.Copy {
 	if r := x.Report; r != nil {
 		out.Scrub = &shape.Scrub{Running: r.GetScrubbing(), DoneBytes: r.GetDoneBytes(), TotalBytes: r.GetTotalBytes(), EndedAt: stampOrNull(r.GetEndedAt()),
 			EditedFiles: r.GetEditedCount(), Problem: optional.Of(r.GetProblem()), Findings: each(r.GetFindings(), func(f **pb.FileFinding) shape.Finding {
-				return shape.Finding{Path: (*f).GetPath(), Name: copies.FileName(*f), Kind: enumText((*f).GetKind())}
+				return shape.Finding{Path: (*f).GetPath(), Name: copies.FileName(*f), Kind: archive.Word((*f).GetKind())}
 			})}
 	}
 	return out

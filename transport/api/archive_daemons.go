@@ -214,7 +214,7 @@ func (a *API) showTree(c *call, query deferred[shape.TreeQuery]) (out shape.Reso
 	h := p.Tree.Header
 	return shape.ResourceTree{ResourceID: h.GetResource().GetResourceId(),
 		Name: h.GetResource().GetIdentity().GetDisplayName(), Identity: showIdentity(h.GetResource().GetIdentity()),
-		ContentRevision: h.GetContentRevision(), BackendState: enumText(h.GetBackendState()), LogicalBytes: h.GetTotals().GetLogical(),
+		ContentRevision: h.GetContentRevision(), BackendState: archive.Word(h.GetBackendState()), LogicalBytes: h.GetTotals().GetLogical(),
 		AllocatedBytes: h.GetTotals().GetAllocated(), FileCount: h.GetTotals().GetFileCount(), MetaVersion: ofTorrent(h, h.GetTorrent().GetMetaVersion()),
 		PieceBytes: ofTorrent(h, h.GetTorrent().GetPieceBytes()), MetainfoAvailable: h.GetMetainfoAvailable(), SharedWith: texts(h.GetSharedWith()),
 		FetchedAt: shape.Time(p.Tree.FetchedAt), Files: each(p.Files, showFile), NextCursor: next}, nil

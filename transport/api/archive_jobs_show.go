@@ -40,20 +40,20 @@ func showProgress(j *job.Job) shape.JobProgress {
 
 func showJob(l *job.Listed) shape.Job {
 	j := &l.Job
-	out := shape.Job{ID: j.ID.String(), Operation: enumText(j.Operation), Title: j.Title, State: enumText(j.State), Source: showPeer(&l.Source),
-		Target: showPeer(&l.Target), ParentID: idOrNull(l.Parent), Step: optional.Of(enumText(l.Step)), StepNumber: min(j.Position+1, l.Steps),
+	out := shape.Job{ID: j.ID.String(), Operation: archive.Word(j.Operation), Title: j.Title, State: archive.Word(j.State), Source: showPeer(&l.Source),
+		Target: showPeer(&l.Target), ParentID: idOrNull(l.Parent), Step: optional.Of(archive.Word(l.Step)), StepNumber: min(j.Position+1, l.Steps),
 		Steps: l.Steps, Attempt: j.Attempt, Failures: j.Failures, Allowance: j.Allowance, Committed: j.Committed, Progress: showProgress(j),
 		Error: showArchiveError(j.Error), Revision: j.Revision, Sequence: j.Sequence, Foreign: j.Placeholder,
 		RetainUntil: instant(j.RetainUntil), CreatedBy: j.CreatedBy, CreatedAt: shape.Time(j.CreatedAt), StartedAt: instant(j.StartedAt),
 		EndedAt: instant(j.EndedAt), Restore: optional.Of(j.Restore.String())}
 	switch j.State {
 	case pb.JobState_JOB_STATE_WAITING:
-		out.Waiting = &shape.JobWait{Reason: enumText(j.Wait), Detail: j.WaitDetail, ReturnsTo: enumText(j.Kept), RetryAt: instant(j.RetryAt)}
+		out.Waiting = &shape.JobWait{Reason: archive.Word(j.Wait), Detail: j.WaitDetail, ReturnsTo: archive.Word(j.Kept), RetryAt: instant(j.RetryAt)}
 	case pb.JobState_JOB_STATE_CANCELLING:
-		out.Outcome = optional.Of(enumText(j.Outcome))
+		out.Outcome = optional.Of(archive.Word(j.Outcome))
 	}
 	if h := l.PurgeHold; h.Code != "" {
-		out.Waiting, out.Error = &shape.JobWait{Reason: h.Code, Detail: h.Why, ReturnsTo: enumText(j.Kept)}, nil
+		out.Waiting, out.Error = &shape.JobWait{Reason: h.Code, Detail: h.Why, ReturnsTo: archive.Word(j.Kept)}, nil
 	}
 	if s := l.Standstill; s != nil {
 		out.Waiting = &shape.JobWait{Reason: s.Reason, Detail: s.Detail, ReturnsTo: out.State, RetryAt: instant(s.Until)}
@@ -72,8 +72,8 @@ func showJob(l *job.Listed) shape.Job {
 }
 
 func showParticipant(s *job.Side) shape.Participant {
-	out := shape.Participant{Role: enumText(s.Role), DaemonID: s.Peer.ID.String(), Daemon: s.Peer.Name, Online: s.Peer.Online,
-		State: enumText(s.State), Revision: s.Revision, Sequence: s.Sequence, ConfirmedRevision: s.ConfirmedRevision,
+	out := shape.Participant{Role: archive.Word(s.Role), DaemonID: s.Peer.ID.String(), Daemon: s.Peer.Name, Online: s.Peer.Online,
+		State: archive.Word(s.State), Revision: s.Revision, Sequence: s.Sequence, ConfirmedRevision: s.ConfirmedRevision,
 		ConfirmedSequence: s.ConfirmedSequence, Committed: s.Committed, CommitSHA256: s.CommitDigest, Assigned: s.Assigned,
 		WoundDown: s.WoundDown, Closed: s.Closed, ReportedAt: instant(s.ReportedAt)}
 	if s.Reported != nil {
@@ -83,7 +83,7 @@ func showParticipant(s *job.Side) shape.Participant {
 }
 
 func showStep(s *job.Step) shape.JobStep {
-	out := shape.JobStep{Step: enumText(s.Step), Weight: s.Weight, State: string(s.State), Role: enumText(s.Role), Daemon: optional.Of(s.Daemon),
+	out := shape.JobStep{Step: archive.Word(s.Step), Weight: s.Weight, State: string(s.State), Role: archive.Word(s.Role), Daemon: optional.Of(s.Daemon),
 		Attempts: s.Attempts, Warning: s.Warning()}
 	if s.Evidence != nil {
 		out.Evidence = shape.Opaque{Value: showMessage(s.Evidence.Message)}
@@ -112,8 +112,8 @@ func showCommands(d *job.Detail) []shape.DaemonCommand {
 }
 
 func showDaemonCommand(r *command.Row, daemon string, deliveries []command.Delivery, held string) shape.DaemonCommand {
-	return shape.DaemonCommand{ID: r.ID.String(), Kind: r.Kind.String(), Step: optional.Of(enumText(r.Step)), StepAttempt: r.StepAttempt,
-		DaemonID: r.Daemon.ID.String(), Daemon: daemon, State: string(r.State), Lease: enumText(r.Lease), SHA256: r.SHA256, Attempts: r.Attempts,
+	return shape.DaemonCommand{ID: r.ID.String(), Kind: r.Kind.String(), Step: optional.Of(archive.Word(r.Step)), StepAttempt: r.StepAttempt,
+		DaemonID: r.Daemon.ID.String(), Daemon: daemon, State: string(r.State), Lease: archive.Word(r.Lease), SHA256: r.SHA256, Attempts: r.Attempts,
 		Allowance: r.Allowance, Held: optional.Of(held), Error: showArchiveError(r.Ack.GetError()), IssuedAt: shape.Time(r.IssuedAt),
 		FirstSentAt: instant(r.FirstSentAt), LastSentAt: instant(r.LastSentAt), AckedAt: instant(r.AckedAt),
 		Deliveries: each(deliveries, showArchiveDelivery)}
@@ -160,7 +160,7 @@ func showDetail(d *job.Detail) shape.JobDetail {
 }
 
 func (a *API) showEntry(e *job.Entry) shape.JobEntry {
-	return shape.JobEntry{Cursor: a.streamCursor(e.No), At: shape.Time(e.At), Event: e.Event, State: enumText(e.State),
+	return shape.JobEntry{Cursor: a.streamCursor(e.No), At: shape.Time(e.At), Event: e.Event, State: archive.Word(e.State),
 		Daemon: optional.Of(e.Daemon), CommandID: idOrNull(e.CommandID), Detail: raw(e.Detail)}
 }
 

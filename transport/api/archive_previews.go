@@ -149,7 +149,7 @@ func parseIndices(text string) (*pb.IndexSet, error) {
 }
 
 func showPreview(p *preflight.Preview) shape.Preview {
-	return shape.Preview{ID: p.ID.String(), Operation: enumText(p.Operation), State: string(p.State), Summary: p.Summary, Warnings: texts(p.Warnings),
+	return shape.Preview{ID: p.ID.String(), Operation: archive.Word(p.Operation), State: string(p.State), Summary: p.Summary, Warnings: texts(p.Warnings),
 		WarningCodes: texts(p.WarningCodes),
 		Error:        showArchiveError(p.Error), Started: p.JobNo != 0, JobID: idOrNull(p.Job), CreatedAt: shape.Time(p.CreatedAt),
 		FinishedAt: instant(p.FinishedAt), Request: showPreviewRequest(p.Request)}
@@ -166,7 +166,7 @@ func showPreviewRequest(r job.Request) *shape.PreviewRequest {
 }
 
 func showPlanned(f *preflight.PlannedFile) shape.PlannedFile {
-	return shape.PlannedFile{Index: f.Index, Path: f.Path, Action: enumText(f.Action), Method: optional.Of(enumText(f.Method)),
+	return shape.PlannedFile{Index: f.Index, Path: f.Path, Action: archive.Word(f.Action), Method: optional.Of(archive.Word(f.Method)),
 		Bytes: f.Logical, Warning: optional.Of(f.Warning),
-		Kind: optional.Of(enumText(f.Kind)), Change: optional.Of(string(f.Change))}
+		Kind: optional.Of(archive.Word(f.Kind)), Change: optional.Of(string(f.Change))}
 }

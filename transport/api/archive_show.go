@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"google.golang.org/protobuf/reflect/protoreflect"
-
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
@@ -16,9 +14,6 @@ import (
 	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
 )
-
-// enumText is a value of the schema as REST and CLI write it: in lower case, without the prefix of its enum.
-func enumText(e protoreflect.Enum) string { return archive.Word(e) }
 
 // instant is a time that may not be there.
 func instant(t time.Time) *shape.Time {
@@ -32,7 +27,7 @@ func showArchiveError(d *pb.ErrorDetail) *shape.ArchiveError {
 	if d == nil {
 		return nil
 	}
-	e := &shape.ArchiveError{Code: enumText(d.GetCode()), Retryable: d.GetRetryable(), Message: d.GetMessage(), Details: d.GetDetails()}
+	e := &shape.ArchiveError{Code: archive.Word(d.GetCode()), Retryable: d.GetRetryable(), Message: d.GetMessage(), Details: d.GetDetails()}
 	if e.Details == nil {
 		e.Details = map[string]string{}
 	}
@@ -47,7 +42,7 @@ func showDaemon(d *registry.Daemon) shape.Daemon {
 	case d.Online:
 		state = "online"
 	}
-	return shape.Daemon{ID: d.ID.String(), Name: d.Name, State: state, Attached: d.Attached, Role: enumText(d.Role), Software: d.Software,
+	return shape.Daemon{ID: d.ID.String(), Name: d.Name, State: state, Attached: d.Attached, Role: archive.Word(d.Role), Software: d.Software,
 		Version: versionText(d.Major, d.Negotiated), Capabilities: texts(d.Capabilities), Generation: d.Generation, StateEpoch: d.Epoch.String(),
 		Remote: d.Remote, ClockSkewMS: d.ClockSkew.Milliseconds(), RegisteredAt: shape.Time(d.RegisteredAt), LastSeenAt: shape.Time(d.LastSeenAt),
 		OfflineAt: instant(d.OfflineAt), FirstSeenAt: shape.Time(d.CreatedAt), CutOff: d.CutOff, Mismatch: d.Mismatch()}
@@ -59,7 +54,7 @@ func showAlert(a *registry.Alert) shape.Alert {
 }
 
 func showView(v *inventory.View) shape.InventoryView {
-	return shape.InventoryView{Scope: enumText(v.Scope), Revision: v.Revision, Entries: v.Entries, CommittedAt: shape.Time(v.CommittedAt),
+	return shape.InventoryView{Scope: archive.Word(v.Scope), Revision: v.Revision, Entries: v.Entries, CommittedAt: shape.Time(v.CommittedAt),
 		Unhashed: v.Unhashed}
 }
 
@@ -76,7 +71,7 @@ func showResource(r *inventory.Resource) shape.Resource {
 	}
 	return shape.Resource{ResourceID: s.GetResource().GetResourceId(), Name: inventory.NameOf(s), Identity: showIdentity(s.GetResource().GetIdentity()),
 		ContentRevision: s.GetContentRevision(), LogicalBytes: s.GetLogicalBytes(), SelectedBytes: s.GetSelectedBytes(),
-		CompletedSelectedBytes: s.GetCompletedSelectedBytes(), FileCount: s.GetFileCount(), BackendState: enumText(s.GetBackendState()),
+		CompletedSelectedBytes: s.GetCompletedSelectedBytes(), FileCount: s.GetFileCount(), BackendState: archive.Word(s.GetBackendState()),
 		Root: s.GetContentRootId(), RelativeDir: s.GetRelativeDir(), Category: s.GetCategory(), Labels: texts(s.GetLabels()),
 		UncarriedCount: s.GetUncarriedCount(), NotedCount: s.GetNotedCount(), Problem: optional.Of(s.GetProblem()),
 		ShareLimits: (*shape.ShareLimits)(backend.LimitsOf(s.GetShareLimits())), Stopped: s.GetStopped(), Seeding: seeding,
@@ -86,9 +81,9 @@ func showResource(r *inventory.Resource) shape.Resource {
 
 func showFile(f **pb.FileEntry) shape.File {
 	e := *f
-	out := shape.File{Index: e.GetIndex(), Path: e.GetPath(), Kind: enumText(e.GetKind()), LogicalBytes: e.GetLogicalBytes(),
+	out := shape.File{Index: e.GetIndex(), Path: e.GetPath(), Kind: archive.Word(e.GetKind()), LogicalBytes: e.GetLogicalBytes(),
 		AllocatedBytes: e.GetAllocatedBytes(), CompletedBytes: e.GetCompletedBytes(), Selected: e.GetSelected(), Sparse: e.GetSparse(),
-		Executable: e.GetExecutable(), LinkCount: e.GetLinkCount(), Present: enumText(e.GetPresent()), SHA256: optional.Of(e.GetSha256()),
+		Executable: e.GetExecutable(), LinkCount: e.GetLinkCount(), Present: archive.Word(e.GetPresent()), SHA256: optional.Of(e.GetSha256()),
 		LinkText: optional.Of(e.GetLinkText()), LinkGroup: e.GetLinkGroup(), Note: optional.Of(e.GetNote())}
 	if o := e.GetOwnership(); o != nil {
 		out.Ownership = &shape.Ownership{Mode: fmt.Sprintf("%04o", o.GetMode()), UID: o.GetUid(), GID: o.GetGid()}
@@ -112,7 +107,7 @@ func showProfile(p *pb.FilesystemProfile) *shape.StorageProfile {
 
 func showStorage(s *inventory.Storage) shape.Storage {
 	e := s.Entry
-	return shape.Storage{RootID: e.GetRootId(), Kind: enumText(e.GetRootKind()), TotalBytes: e.GetTotalBytes(), FreeBytes: e.GetFreeBytes(),
+	return shape.Storage{RootID: e.GetRootId(), Kind: archive.Word(e.GetRootKind()), TotalBytes: e.GetTotalBytes(), FreeBytes: e.GetFreeBytes(),
 		Writable: e.GetWritable(), SameFilesystemAs: texts(e.GetSameFilesystemAs()), Profile: showProfile(e.GetProfile()),
 		Error: showArchiveError(e.GetError()), SeenAt: shape.Time(s.SeenAt)}
 }
@@ -121,14 +116,14 @@ func showRouteSide(d *ways.Daemon, e *pb.RouteEndpoint, s *ways.Side) shape.Rout
 	out := shape.RouteSide{DaemonID: d.Ref.ID.String(), Daemon: d.Name, Online: d.Online, RootID: e.GetRootId(),
 		PublicKey: optional.Of(e.GetPeer().GetPublicKey()), Addresses: texts(e.GetPeer().GetAddresses())}
 	if s != nil {
-		out.State, out.Sequence, out.Quarantined = enumText(s.State), s.LastSequence, s.Quarantined
+		out.State, out.Sequence, out.Quarantined = archive.Word(s.State), s.LastSequence, s.Quarantined
 		out.Error, out.UpdatedAt = showArchiveError(s.Error), instant(s.UpdatedAt)
 	}
 	return out
 }
 
 func (a *API) showRoute(v *ways.View) shape.Route {
-	r := shape.Route{ID: v.ID.String(), Name: v.Name, Kind: enumText(v.Message.GetKind()), State: enumText(v.Verdict.State), Ready: v.Verdict.Ready,
+	r := shape.Route{ID: v.ID.String(), Name: v.Name, Kind: archive.Word(v.Message.GetKind()), State: archive.Word(v.Verdict.State), Ready: v.Verdict.Ready,
 		NotReadyBecause: texts(v.Verdict.Why), SharedMarker: optional.Of(archive.SharedMarker(v.Message)),
 		Ways: []shape.RouteWay{}, FallenBack: optional.Of(v.FallenBack()), Hours: optional.Of(v.Message.GetOptions().GetSchedule()),
 		SSH:       showSSHLogin(archive.RsyncLogin(v.Message)),
@@ -137,10 +132,10 @@ func (a *API) showRoute(v *ways.View) shape.Route {
 		Target:    showRouteSide(&v.Target, v.Message.GetTarget(), v.TargetSide), Error: showArchiveError(v.Verdict.Error),
 		CreatedAt: shape.Time(v.CreatedAt), RemovedAt: instant(v.RemovedAt)}
 	if way := v.Way(); way != pb.RouteWay_ROUTE_WAY_UNSPECIFIED {
-		r.Way = optional.Of(enumText(way))
+		r.Way = optional.Of(archive.Word(way))
 	}
 	for _, w := range v.Ways() {
-		r.Ways = append(r.Ways, shape.RouteWay{Way: enumText(w.GetWay()), Name: archive.WayText(w.GetWay()), Works: w.GetWorks(),
+		r.Ways = append(r.Ways, shape.RouteWay{Way: archive.Word(w.GetWay()), Name: archive.WayText(w.GetWay()), Works: w.GetWorks(),
 			Reason: optional.Of(w.GetReason())})
 	}
 	if h, now := v.Hours(), a.opts.Clock.Now(); !h.Open(now) {
@@ -150,7 +145,7 @@ func (a *API) showRoute(v *ways.View) shape.Route {
 }
 
 func showRouteUpdate(u *ways.Update) shape.RouteUpdate {
-	return shape.RouteUpdate{Side: enumText(u.Side), Sequence: u.Sequence, State: enumText(u.Message.GetState()),
+	return shape.RouteUpdate{Side: archive.Word(u.Side), Sequence: u.Sequence, State: archive.Word(u.Message.GetState()),
 		Error: showArchiveError(u.Message.GetError()), At: shape.Time(u.At)}
 }
 

@@ -3,6 +3,7 @@ package api
 import (
 	"github.com/google/uuid"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/transport/api/shape"
@@ -15,7 +16,7 @@ func (a *API) awaitRoute(c *call, source, target *batch.Machine) (id uuid.UUID, 
 		return id, false, err
 	}
 	detail, err := a.routeDetail(c, id.String(), probePatience)
-	return id, detail.Way == nil || *detail.Way == enumText(pb.RouteWay_ROUTE_WAY_SHARED_DIRECTORY), err
+	return id, detail.Way == nil || *detail.Way == archive.Word(pb.RouteWay_ROUTE_WAY_SHARED_DIRECTORY), err
 }
 
 func (a *API) planSourceRestore(c *call, in shape.SourceRestoreRequest) (out shape.SourceRestore, err error) {

@@ -179,11 +179,6 @@ func (a *API) channelSettings(checks *checks, name notify.Kind, given json.RawMe
 	return s
 }
 
-// changeIfGiven leaves a field alone if the request had null or nothing for it.
-func changeIfGiven[T any](v *T) access.Change[T] {
-	return access.Change[T]{Set: v != nil, To: optional.Value(v)}
-}
-
 func (a *API) createChannel(c *call, body deferred[shape.NewChannel]) (out shape.MadeChannel, err error) {
 	in, checks := body.decode()
 	n := notify.NewChannel{Name: in.Name, Kind: notify.Kind(in.Kind), IsEnabled: in.IsEnabled == nil || *in.IsEnabled,
@@ -198,7 +193,7 @@ func (a *API) createChannel(c *call, body deferred[shape.NewChannel]) (out shape
 
 func (a *API) patchChannel(c *call, body deferred[shape.ChannelPatch]) (out shape.MadeChannel, err error) {
 	in, checks := body.decode()
-	p := notify.ChannelPatch{Name: changeIfGiven(in.Name), IsEnabled: changeIfGiven(in.IsEnabled)}
+	p := notify.ChannelPatch{Name: setIfGiven(in.Name), IsEnabled: setIfGiven(in.IsEnabled)}
 	if checks.Has("settings") {
 		channel, err := a.Notifications.Channel(c.Context(), c.project.No, c.id("id"))
 		if err != nil {
@@ -305,8 +300,8 @@ func (a *API) patchRule(c *call, body deferred[shape.NotificationRulePatch]) (ou
 	if err := checks.err(); err != nil {
 		return out, err
 	}
-	p := notify.RulePatch{Name: changeIfGiven(in.Name), IsEnabled: changeIfGiven(in.IsEnabled),
-		Trigger: changeIfGiven((*notify.Trigger)(in.Trigger)), TakeOver: optional.Value(in.TakeOver)}
+	p := notify.RulePatch{Name: setIfGiven(in.Name), IsEnabled: setIfGiven(in.IsEnabled),
+		Trigger: setIfGiven((*notify.Trigger)(in.Trigger)), TakeOver: optional.Value(in.TakeOver)}
 	if in.GroupSeconds != nil {
 		p.Group = access.SetTo(time.Duration(*in.GroupSeconds) * time.Second)
 	}

@@ -82,6 +82,7 @@ func (a *API) patchProject(c *call, body deferred[shape.ProjectPatch]) (out shap
 	return a.showProject(&p), err
 }
 
+// setIfGiven leaves a field alone if the request had null or nothing for it.
 func setIfGiven[T any](v *T) access.Change[T] {
 	return access.Change[T]{Set: v != nil, To: optional.Value(v)}
 }

@@ -102,7 +102,7 @@ func (s *Server) agents(w http.ResponseWriter, r *http.Request, p room.Person) e
 	for i, a := range all {
 		out[i] = s.agentOf(a, ids[a.ParentNo], shown(a))
 	}
-	return answer(w, r, out)
+	return roomhttp.Answer(w, r, out)
 }
 
 func (s *Server) agent(w http.ResponseWriter, r *http.Request, p room.Person) error {
@@ -127,7 +127,7 @@ func (s *Server) showAgent(w http.ResponseWriter, r *http.Request, a room.Agent,
 			return err
 		}
 	}
-	return answer(w, r, agentDetail{s.agentOf(a, parent, shown(a)), a.RawProfile, a.Tools, a.Models, a.Metadata})
+	return roomhttp.Answer(w, r, agentDetail{s.agentOf(a, parent, shown(a)), a.RawProfile, a.Tools, a.Models, a.Metadata})
 }
 
 func (s *Server) deleteAgent(w http.ResponseWriter, r *http.Request, p room.Person) error {
@@ -158,7 +158,7 @@ func (s *Server) registerOther(w http.ResponseWriter, r *http.Request, p room.Pe
 	if err := roomhttp.Decode(r, &in); err != nil {
 		return err
 	}
-	name, err := need("name", in.Name)
+	name, err := roomhttp.Need("name", in.Name)
 	if err != nil {
 		return err
 	}
@@ -172,7 +172,7 @@ func (s *Server) registered(w http.ResponseWriter, r *http.Request, p room.Perso
 	if err != nil {
 		return err
 	}
-	return answer(w, r, struct {
+	return roomhttp.Answer(w, r, struct {
 		ID       uuid.UUID `json:"id"`
 		APIKey   string    `json:"api_key"`
 		ClientID *string   `json:"oauth_client_id"` // there is none: an agent has its key alone

@@ -75,11 +75,11 @@ func (s *Server) login(w http.ResponseWriter, r *http.Request) error {
 	if err := roomhttp.Decode(r, &in); err != nil {
 		return hidePassword(err)
 	}
-	email, err := need("email", in.Email)
+	email, err := roomhttp.Need("email", in.Email)
 	if err != nil {
 		return err
 	}
-	password, err := need("password", in.Password)
+	password, err := roomhttp.Need("password", in.Password)
 	if err != nil {
 		return err
 	}
@@ -106,7 +106,7 @@ func (s *Server) admit(w http.ResponseWriter, r *http.Request, session identity.
 }
 
 func (s *Server) show(w http.ResponseWriter, r *http.Request, p room.Person) error {
-	return answer(w, r, signedIn{userOf(p), s.info()})
+	return roomhttp.Answer(w, r, signedIn{userOf(p), s.info()})
 }
 
 // setCookie gives the cookie its flags (rooms A.6); maxAge below zero removes it.
@@ -144,7 +144,7 @@ func (s *Server) me(w http.ResponseWriter, r *http.Request, p room.Person) error
 
 // config says how people sign in; it is for everybody.
 func (s *Server) config(w http.ResponseWriter, r *http.Request) error {
-	return answer(w, r, map[string]any{"password_login": s.svc.Accounts.Passwords(), "self_registration": false, "server": s.info()})
+	return roomhttp.Answer(w, r, map[string]any{"password_login": s.svc.Accounts.Passwords(), "self_registration": false, "server": s.info()})
 }
 
 // users lists everybody, to admins.
@@ -160,7 +160,7 @@ func (s *Server) users(w http.ResponseWriter, r *http.Request, p room.Person) er
 	for i, p := range people {
 		out[i] = userOf(p)
 	}
-	return answer(w, r, out)
+	return roomhttp.Answer(w, r, out)
 }
 
 func (s *Server) createUser(w http.ResponseWriter, r *http.Request, p room.Person) error {
@@ -178,13 +178,13 @@ func (s *Server) createUser(w http.ResponseWriter, r *http.Request, p room.Perso
 	}
 	n := identity.NewPerson{Role: in.Role}
 	var err error
-	if n.Name, err = need("name", in.Name); err != nil {
+	if n.Name, err = roomhttp.Need("name", in.Name); err != nil {
 		return err
 	}
-	if n.Email, err = need("email", in.Email); err != nil {
+	if n.Email, err = roomhttp.Need("email", in.Email); err != nil {
 		return err
 	}
-	password, err := need("password", in.Password)
+	password, err := roomhttp.Need("password", in.Password)
 	if err != nil {
 		return err
 	}
@@ -195,7 +195,7 @@ func (s *Server) createUser(w http.ResponseWriter, r *http.Request, p room.Perso
 	if err != nil {
 		return err
 	}
-	return answer(w, r, userOf(made))
+	return roomhttp.Answer(w, r, userOf(made))
 }
 
 // key is a registration key without its text.
@@ -218,7 +218,7 @@ func (s *Server) keys(w http.ResponseWriter, r *http.Request, p room.Person) err
 	for i, k := range list {
 		out[i] = keyOf(k)
 	}
-	return answer(w, r, out)
+	return roomhttp.Answer(w, r, out)
 }
 
 // createKey makes a registration key of the person and tells its text this once.
@@ -229,7 +229,7 @@ func (s *Server) createKey(w http.ResponseWriter, r *http.Request, p room.Person
 	if err := roomhttp.Decode(r, &in); err != nil {
 		return err
 	}
-	label, err := need("label", in.Label)
+	label, err := roomhttp.Need("label", in.Label)
 	if err != nil {
 		return err
 	}
@@ -237,7 +237,7 @@ func (s *Server) createKey(w http.ResponseWriter, r *http.Request, p room.Person
 	if err != nil {
 		return err
 	}
-	return answer(w, r, struct {
+	return roomhttp.Answer(w, r, struct {
 		key
 		Text string `json:"key"`
 	}{keyOf(k), text.Reveal()})

@@ -184,7 +184,7 @@ func (s *Server) chats(w http.ResponseWriter, r *http.Request, p room.Person) er
 		}
 		out = append(out, c)
 	}
-	return answer(w, r, map[string]any{"chats": out})
+	return roomhttp.Answer(w, r, map[string]any{"chats": out})
 }
 
 // createChat opens a private room of the person with agents; with one agent every line addresses it (rooms I).
@@ -241,12 +241,12 @@ func (s *Server) showChat(w http.ResponseWriter, r *http.Request, made room.Room
 	if err != nil {
 		return err
 	}
-	return answer(w, r, map[string]any{"chat": c})
+	return roomhttp.Answer(w, r, map[string]any{"chat": c})
 }
 
 // requestID checks an idempotency key.
 func requestID(given *string) (string, error) {
-	id, err := need("requestId", given)
+	id, err := roomhttp.Need("requestId", given)
 	if err == nil && strings.TrimSpace(id) == "" {
 		err = fault.Field("requestId", "must not be empty")
 	}
@@ -289,7 +289,7 @@ func (s *Server) messages(w http.ResponseWriter, r *http.Request, p room.Person)
 	if err != nil {
 		return err
 	}
-	return answer(w, r, map[string]any{"messages": list, "headSeq": page.Head, "hasMore": page.More})
+	return roomhttp.Answer(w, r, map[string]any{"messages": list, "headSeq": page.Head, "hasMore": page.More})
 }
 
 // post says something in a room; the answer holds the message and what the server said to it (rooms I).
@@ -337,7 +337,7 @@ func (s *Server) post(w http.ResponseWriter, r *http.Request, p room.Person) err
 	if err != nil {
 		return err
 	}
-	return answer(w, r, map[string]any{"messages": list})
+	return roomhttp.Answer(w, r, map[string]any{"messages": list})
 }
 
 // mention makes a body mention an agent of the room: "@name " before it, unless it mentions the agent already (rooms I). In a

@@ -210,16 +210,7 @@ func clientAddr(r *http.Request) string {
 
 // fail answers with an error. What the server did wrong is logged with its cause, which the caller is not told.
 func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
-	level := zerolog.DebugLevel
-	switch code := fault.CodeOf(err); {
-	case r.Context().Err() != nil:
-	case code == fault.Unavailable:
-		level = zerolog.WarnLevel
-	case code == fault.Internal, code == fault.Corrupt, code == fault.OutcomeUnknown:
-		level = zerolog.ErrorLevel
-	}
-	s.opts.Log.WithLevel(level).Err(err).Str("request", transport.RequestID(r.Context())).Str("method", r.Method).
-		Str("path", r.URL.Path).Msg("request of a person failed")
+	transport.LogFailure(s.opts.Log, r, err, r.Context().Err() != nil, "request of a person failed")
 	var e *fault.Error
 	if errors.As(err, &e) && e.Retry > 0 {
 		w.Header().Set("Retry-After", strconv.Itoa(int(math.Ceil(e.Retry.Seconds()))))
@@ -227,14 +218,9 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 	roomhttp.WriteErrorJSON(w, r, err)
 }
 
-func answer(w http.ResponseWriter, r *http.Request, v any) error {
-	transport.WriteJSON(w, r, http.StatusOK, v)
-	return nil
-}
-
 // done answers what changed something and has nothing to show.
 func done(w http.ResponseWriter, r *http.Request) error {
-	return answer(w, r, map[string]bool{"ok": true})
+	return roomhttp.Answer(w, r, map[string]bool{"ok": true})
 }
 
 // checkPath refuses a path with a text that is no id in the place of one: it names nothing.
@@ -252,18 +238,9 @@ func checkPath(r *http.Request) error {
 // pathID is an id that checkPath has passed.
 func pathID(r *http.Request, name string) uuid.UUID { return uuid.MustParse(r.PathValue(name)) }
 
-// need returns the value of a required field.
-func need[T any](field string, v *T) (T, error) {
-	if v == nil {
-		var none T
-		return none, &roomhttp.ShapeError{Msg: "body." + field + ": is required"}
-	}
-	return *v, nil
-}
-
 // needID returns the id in a required field.
 func needID(field string, v *string) (uuid.UUID, error) {
-	text, err := need(field, v)
+	text, err := roomhttp.Need(field, v)
 	if err != nil {
 		return uuid.Nil, err
 	}

@@ -27,13 +27,13 @@ func (s *Server) upload(w http.ResponseWriter, r *http.Request, p room.Person) e
 	for i, f := range files {
 		out[i] = attachment{f.Media, f.Filename, f.Mimetype, f.Size, f.Type}
 	}
-	return answer(w, r, map[string]any{"uploads": out})
+	return roomhttp.Answer(w, r, map[string]any{"uploads": out})
 }
 
 func (s *Server) receive(w http.ResponseWriter, r *http.Request, p room.Person) ([]room.Attachment, error) {
 	up, err := s.svc.Media.Begin(r.Context(), p.Actor(), pathID(r, "room"))
 	if err != nil {
-		return nil, closing(w, err)
+		return nil, roomhttp.Closing(w, err)
 	}
 	defer up.Close()
 	_, err = roomhttp.Upload(w, r, nil, func(part *multipart.Part) error {
@@ -43,12 +43,6 @@ func (s *Server) receive(w http.ResponseWriter, r *http.Request, p room.Person) 
 		return nil, err
 	}
 	return up.Save(r.Context())
-}
-
-// closing ends the connection with the answer: the body is not worth reading.
-func closing(w http.ResponseWriter, err error) error {
-	w.Header().Set("Connection", "close")
-	return err
 }
 
 // download sends a file of a room, to be saved.

@@ -38,7 +38,7 @@ type newRole struct {
 }
 
 func (n newRole) role(field string) (directory.NewRole, error) {
-	name, err := need(field+"name", n.Name)
+	name, err := roomhttp.Need(field+"name", n.Name)
 	return directory.NewRole{Name: name, Exclusive: n.Exclusive, Instructions: n.Instructions}, err
 }
 
@@ -51,7 +51,7 @@ func (s *Server) roles(w http.ResponseWriter, r *http.Request, p room.Person) er
 	if err != nil {
 		return err
 	}
-	return answer(w, r, rolesOf(list))
+	return roomhttp.Answer(w, r, rolesOf(list))
 }
 
 func (s *Server) role(w http.ResponseWriter, r *http.Request, p room.Person) error {
@@ -63,7 +63,7 @@ func (s *Server) role(w http.ResponseWriter, r *http.Request, p room.Person) err
 	if err != nil {
 		return err
 	}
-	return answer(w, r, roleOf(d))
+	return roomhttp.Answer(w, r, roleOf(d))
 }
 
 func (s *Server) createRole(w http.ResponseWriter, r *http.Request, p room.Person) error {
@@ -79,7 +79,7 @@ func (s *Server) createRole(w http.ResponseWriter, r *http.Request, p room.Perso
 	if err != nil {
 		return err
 	}
-	return answer(w, r, roleOf(d))
+	return roomhttp.Answer(w, r, roleOf(d))
 }
 
 func (s *Server) editRole(w http.ResponseWriter, r *http.Request, p room.Person) error {
@@ -96,7 +96,7 @@ func (s *Server) editRole(w http.ResponseWriter, r *http.Request, p room.Person)
 	if err != nil {
 		return err
 	}
-	return answer(w, r, roleOf(d))
+	return roomhttp.Answer(w, r, roleOf(d))
 }
 
 func (s *Server) deleteRole(w http.ResponseWriter, r *http.Request, p room.Person) error {

@@ -99,7 +99,7 @@ func (s *Server) rooms(w http.ResponseWriter, r *http.Request, p room.Person) er
 	for i, found := range list {
 		out[i] = roomOf(found)
 	}
-	return answer(w, r, out)
+	return roomhttp.Answer(w, r, out)
 }
 
 // newRoom is the body of POST /rooms (rooms I).
@@ -126,7 +126,7 @@ func (s *Server) createRoom(w http.ResponseWriter, r *http.Request, p room.Perso
 	n := directory.NewRoom{Description: in.Description, Instructions: in.Instructions, Channel: in.ChannelType,
 		ReadVisibility: in.ReadVisibility, WriteVisibility: in.WriteVisibility, InternalOnly: in.InternalOnly}
 	var err error
-	if n.Name, err = need("name", in.Name); err != nil {
+	if n.Name, err = roomhttp.Need("name", in.Name); err != nil {
 		return err
 	}
 	if in.GroupID != nil {
@@ -251,7 +251,7 @@ func (s *Server) archive(w http.ResponseWriter, r *http.Request, p room.Person) 
 	if err != nil {
 		return err
 	}
-	return answer(w, r, roomOf(changed))
+	return roomhttp.Answer(w, r, roomOf(changed))
 }
 
 func (s *Server) unarchive(w http.ResponseWriter, r *http.Request, p room.Person) error {
@@ -259,7 +259,7 @@ func (s *Server) unarchive(w http.ResponseWriter, r *http.Request, p room.Person
 	if err != nil {
 		return err
 	}
-	return answer(w, r, roomOf(changed))
+	return roomhttp.Answer(w, r, roomOf(changed))
 }
 
 // addAgents brings agents into a room; those who are in it already stay as they are (rooms I).
@@ -272,7 +272,7 @@ func (s *Server) addAgents(w http.ResponseWriter, r *http.Request, p room.Person
 	if err := roomhttp.Decode(r, &in); err != nil {
 		return err
 	}
-	ids, err := need("agent_ids", in.AgentIDs)
+	ids, err := roomhttp.Need("agent_ids", in.AgentIDs)
 	if err != nil {
 		return err
 	}
@@ -291,7 +291,7 @@ func (s *Server) addAgents(w http.ResponseWriter, r *http.Request, p room.Person
 	for i, m := range agents {
 		out[i] = memberOf(m)
 	}
-	return answer(w, r, map[string]any{"agents": out})
+	return roomhttp.Answer(w, r, map[string]any{"agents": out})
 }
 
 func (s *Server) changeMember(w http.ResponseWriter, r *http.Request, p room.Person) error {
@@ -301,7 +301,7 @@ func (s *Server) changeMember(w http.ResponseWriter, r *http.Request, p room.Per
 	if err := roomhttp.Decode(r, &in); err != nil {
 		return err
 	}
-	listening, err := need("receives_join_events", in.JoinEvents)
+	listening, err := roomhttp.Need("receives_join_events", in.JoinEvents)
 	if err != nil {
 		return err
 	}
@@ -309,7 +309,7 @@ func (s *Server) changeMember(w http.ResponseWriter, r *http.Request, p room.Per
 	if err != nil {
 		return err
 	}
-	return answer(w, r, memberOf(m))
+	return roomhttp.Answer(w, r, memberOf(m))
 }
 
 func (s *Server) removeAgent(w http.ResponseWriter, r *http.Request, p room.Person) error {

@@ -56,14 +56,14 @@ func (s *Server) upload(w http.ResponseWriter, r *http.Request, a room.Agent) er
 	d := timeline.Draft{Actor: a.Actor()}
 	var err error
 	if d.RoomID, err = roomID(r.PathValue("room_id")); err != nil {
-		return closing(w, err)
+		return roomhttp.Closing(w, err)
 	}
 	if err := readRun(r, &d); err != nil {
-		return closing(w, err)
+		return roomhttp.Closing(w, err)
 	}
 	up, err := s.svc.Media.Begin(r.Context(), d.Actor, d.RoomID)
 	if err != nil {
-		return closing(w, err)
+		return roomhttp.Closing(w, err)
 	}
 	defer up.Close()
 	said, err := roomhttp.Upload(w, r, texts, func(p *multipart.Part) error {
@@ -88,11 +88,5 @@ func (s *Server) upload(w http.ResponseWriter, r *http.Request, a room.Agent) er
 	for i, f := range d.Attachments {
 		files[i] = sent{event, room.MediaHandle(f.Media), f.Filename}
 	}
-	return answer(w, r, map[string]any{"ok": true, "event_id": event, "mxc": files[0].Media, "attachments": files})
-}
-
-// closing ends the connection with the answer: the body is not worth reading.
-func closing(w http.ResponseWriter, err error) error {
-	w.Header().Set("Connection", "close")
-	return err
+	return roomhttp.Answer(w, r, map[string]any{"ok": true, "event_id": event, "mxc": files[0].Media, "attachments": files})
 }

@@ -12,15 +12,6 @@ import (
 	"signalbox/transport/roomhttp"
 )
 
-// need returns the value of a required field.
-func need[T any](field string, v *T) (T, error) {
-	if v == nil {
-		var none T
-		return none, &roomhttp.ShapeError{Msg: "body." + field + ": is required"}
-	}
-	return *v, nil
-}
-
 // roomID reads the id of a room; a text that is none names no room.
 func roomID(text string) (uuid.UUID, error) {
 	id, err := uuid.Parse(text)
@@ -31,7 +22,7 @@ func roomID(text string) (uuid.UUID, error) {
 }
 
 func needRoom(v *string) (uuid.UUID, error) {
-	text, err := need("room_id", v)
+	text, err := roomhttp.Need("room_id", v)
 	if err != nil {
 		return uuid.Nil, err
 	}
@@ -48,7 +39,7 @@ func (s *Server) message(w http.ResponseWriter, r *http.Request, a room.Agent) e
 	if err := roomhttp.Decode(r, &in); err != nil {
 		return err
 	}
-	content, err := need("content", in.Content)
+	content, err := roomhttp.Need("content", in.Content)
 	if err != nil {
 		return err
 	}
@@ -67,7 +58,7 @@ func (s *Server) message(w http.ResponseWriter, r *http.Request, a room.Agent) e
 	if err != nil {
 		return err
 	}
-	return answer(w, r, map[string]any{"ok": true, "event_id": posted.Item.ID})
+	return roomhttp.Answer(w, r, map[string]any{"ok": true, "event_id": posted.Item.ID})
 }
 
 // typing has nobody to tell: bridges do not relay it (rooms H.8).
@@ -79,7 +70,7 @@ func (s *Server) typing(w http.ResponseWriter, r *http.Request, a room.Agent) er
 	if err := roomhttp.Decode(r, &in); err != nil {
 		return err
 	}
-	if _, err := need("is_typing", in.Typing); err != nil {
+	if _, err := roomhttp.Need("is_typing", in.Typing); err != nil {
 		return err
 	}
 	id, err := needRoom(in.RoomID)
@@ -89,7 +80,7 @@ func (s *Server) typing(w http.ResponseWriter, r *http.Request, a room.Agent) er
 	if _, err := s.svc.Media.Member(r.Context(), a.Actor(), id); err != nil {
 		return err
 	}
-	return answer(w, r, map[string]bool{"ok": true})
+	return roomhttp.Answer(w, r, map[string]bool{"ok": true})
 }
 
 // The states a session reports of itself (rooms H.8), and bounds of what comes with them.
@@ -113,7 +104,7 @@ func (s *Server) runtimeState(w http.ResponseWriter, r *http.Request, a room.Age
 	if err := roomhttp.Decode(r, &in); err != nil {
 		return err
 	}
-	state, err := need("state", in.State)
+	state, err := roomhttp.Need("state", in.State)
 	if err != nil {
 		return err
 	}
@@ -137,5 +128,5 @@ func (s *Server) runtimeState(w http.ResponseWriter, r *http.Request, a room.Age
 		return err
 	}
 	s.svc.Connections.SetRuntimeState(a.No, no, state, in.Capabilities)
-	return answer(w, r, map[string]bool{"ok": true})
+	return roomhttp.Answer(w, r, map[string]bool{"ok": true})
 }

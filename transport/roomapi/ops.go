@@ -22,7 +22,7 @@ const (
 const HeaderTxn = "X-Switch-Client-Txn-Id"
 
 func (s *Server) operations(w http.ResponseWriter, r *http.Request, a room.Agent) error {
-	return answer(w, r, map[string]any{"operations": s.svc.Operations.Schemas(a)})
+	return roomhttp.Answer(w, r, map[string]any{"operations": s.svc.Operations.Schemas(a)})
 }
 
 // call runs an operation with the body as its arguments (rooms H.1).
@@ -39,7 +39,7 @@ func (s *Server) call(w http.ResponseWriter, r *http.Request, a room.Agent) erro
 	if err != nil {
 		return err
 	}
-	return answer(w, r, map[string]any{"result": result})
+	return roomhttp.Answer(w, r, map[string]any{"result": result})
 }
 
 // place reads where the call comes from. Host and epoch of a session are opaque and change nothing.

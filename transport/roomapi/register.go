@@ -38,7 +38,7 @@ func (s *Server) registration(w http.ResponseWriter, r *http.Request, in any, do
 		s.fail(w, r, err)
 		return
 	}
-	_ = answer(w, r, out)
+	_ = roomhttp.Answer(w, r, out)
 }
 
 func (s *Server) register(w http.ResponseWriter, r *http.Request) {
@@ -76,7 +76,7 @@ func (s *Server) deleteAgent(w http.ResponseWriter, r *http.Request) {
 		s.fail(w, r, err)
 		return
 	}
-	_ = answer(w, r, map[string]bool{"ok": true})
+	_ = roomhttp.Answer(w, r, map[string]bool{"ok": true})
 }
 
 func (s *Server) removeAgent(r *http.Request) error {

@@ -123,22 +123,8 @@ func withOrigin(r *http.Request) *http.Request {
 
 // fail answers with an error. What the server did wrong is logged with its cause, which the caller is not told.
 func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
-	level := zerolog.DebugLevel
-	switch code := fault.CodeOf(err); {
-	case r.Context().Err() != nil:
-	case code == fault.Unavailable:
-		level = zerolog.WarnLevel
-	case code == fault.Internal, code == fault.Corrupt, code == fault.OutcomeUnknown:
-		level = zerolog.ErrorLevel
-	}
-	s.opts.Log.WithLevel(level).Err(err).Str("request", transport.RequestID(r.Context())).Str("method", r.Method).
-		Str("path", r.URL.Path).Msg("request of a room agent failed")
+	transport.LogFailure(s.opts.Log, r, err, r.Context().Err() != nil, "request of a room agent failed")
 	roomhttp.WriteError(w, r, err)
-}
-
-func answer(w http.ResponseWriter, r *http.Request, v any) error {
-	transport.WriteJSON(w, r, http.StatusOK, v)
-	return nil
 }
 
 // contract is a range of protocol revisions.
@@ -159,5 +145,5 @@ func (s *Server) version(w http.ResponseWriter, r *http.Request) {
 	if s.opts.Version != "" {
 		out.Version = &s.opts.Version
 	}
-	_ = answer(w, r, out)
+	_ = roomhttp.Answer(w, r, out)
 }

@@ -23,7 +23,7 @@ func (s *Server) pollRuns(w http.ResponseWriter, r *http.Request, a room.Agent) 
 	if out.Run != nil {
 		out.Run.MaxFileBytes = s.svc.Media.MaxFile()
 	}
-	return answer(w, r, out)
+	return roomhttp.Answer(w, r, out)
 }
 
 func (s *Server) failRun(w http.ResponseWriter, r *http.Request, a room.Agent) error {
@@ -34,7 +34,7 @@ func (s *Server) failRun(w http.ResponseWriter, r *http.Request, a room.Agent) e
 	if err := s.svc.Timeline.FailRun(r.Context(), a.No, in); err != nil {
 		return err
 	}
-	return answer(w, r, map[string]bool{"ok": true})
+	return roomhttp.Answer(w, r, map[string]bool{"ok": true})
 }
 
 // readRun notes in a draft the run whose reply it is, if any.

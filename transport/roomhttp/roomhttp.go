@@ -126,3 +126,24 @@ func Decode(r *http.Request, v any) error {
 	}
 	return nil
 }
+
+// Need returns the value of a required field.
+func Need[T any](field string, v *T) (T, error) {
+	if v == nil {
+		var none T
+		return none, &ShapeError{Msg: "body." + field + ": is required"}
+	}
+	return *v, nil
+}
+
+// Answer writes a handler's successful response.
+func Answer(w http.ResponseWriter, r *http.Request, v any) error {
+	transport.WriteJSON(w, r, http.StatusOK, v)
+	return nil
+}
+
+// Closing ends the connection with the answer: the body is not worth reading.
+func Closing(w http.ResponseWriter, err error) error {
+	w.Header().Set("Connection", "close")
+	return err
+}

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,21 +54,14 @@ type Options struct {
 }
 
 func (o *Options) setDefaults() {
-	orDefault(&o.Outgoing, Binary)
-	orDefault(&o.MaxMessage, 1<<20)
-	orDefault(&o.QueueBytes, 4<<20)
-	orDefault(&o.QueueFrames, 1024)
-	orDefault(&o.PongWait, o.PingInterval)
-	orDefault(&o.WriteTimeout, 10*time.Second)
-	orDefault(&o.CloseWait, 5*time.Second)
-	orDefault(&o.CleanupTimeout, 10*time.Second)
-}
-
-func orDefault[T comparable](p *T, d T) {
-	var zero T
-	if *p == zero {
-		*p = d
-	}
+	o.Outgoing = cmp.Or(o.Outgoing, Binary)
+	o.MaxMessage = cmp.Or(o.MaxMessage, 1<<20)
+	o.QueueBytes = cmp.Or(o.QueueBytes, 4<<20)
+	o.QueueFrames = cmp.Or(o.QueueFrames, 1024)
+	o.PongWait = cmp.Or(o.PongWait, o.PingInterval)
+	o.WriteTimeout = cmp.Or(o.WriteTimeout, 10*time.Second)
+	o.CloseWait = cmp.Or(o.CloseWait, 5*time.Second)
+	o.CleanupTimeout = cmp.Or(o.CleanupTimeout, 10*time.Second)
 }
 
 // Group owns all live sessions of the process, of whatever plane: their goroutines, their timer, their count. Use one

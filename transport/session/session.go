@@ -12,6 +12,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/http"
@@ -215,8 +216,8 @@ func (s *Session) SetLimits(maxMessage, queueFrames, queueBytes int) {
 // queueLimits runs under s.mu.
 func (s *Session) queueLimits() (frames, bytes int) {
 	frames, bytes = s.maxFrames, s.maxBytes
-	orDefault(&frames, s.plane.opts.QueueFrames)
-	orDefault(&bytes, s.plane.opts.QueueBytes)
+	frames = cmp.Or(frames, s.plane.opts.QueueFrames)
+	bytes = cmp.Or(bytes, s.plane.opts.QueueBytes)
 	return frames, bytes
 }
 

@@ -101,7 +101,7 @@ func (c *Commands) ListDeadLetters(ctx context.Context, p access.Principal, r De
 	case Completed:
 		return readDeadLetters(cmd, r, name)
 	case Failed:
-		return DeadLetters{}, fault.New(fault.AdapterError, "agent %s could not list the dead letters of %s%s", name, r.Engine, because(cmd.Error)).
+		return DeadLetters{}, fault.New(fault.AdapterError, "agent %s could not list the dead letters of %s%s", name, r.Engine, Because(cmd.Error)).
 			With("agent_id", cmd.AgentID.String()).With("command_id", cmd.ID.String())
 	case Cancelled:
 		return DeadLetters{}, fault.New(fault.AdapterError, "the listing was cancelled before agent %s answered", name).

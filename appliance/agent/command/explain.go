@@ -180,10 +180,10 @@ func (e *explanation) issued() {
 	}
 	for _, d := range earlier {
 		e.say("Attempt %d went to %s at %s and ended as %s%s.", d.Attempt, describeDelivery(d), e.when(d.ClaimedAt), d.Outcome,
-			because(d.Reason))
+			Because(d.Reason))
 	}
 	if t := e.last(EventReverted); t != nil {
-		e.say("At %s it was requeued%s.", e.when(t.At), because(t.Detail))
+		e.say("At %s it was requeued%s.", e.when(t.At), Because(t.Detail))
 	}
 }
 

@@ -110,7 +110,7 @@ func (e *explanation) dispatched() {
 			e.when(*e.cmd.AckedAt))
 	case d != nil && d.Outcome == DeliverySendFailed:
 		e.out.WaitingFor = WaitsForResult
-		e.out.Summary = fmt.Sprintf("%s%s; agent %s may or may not have received it.", lostFrame(d), because(d.Reason), e.agent.Name)
+		e.out.Summary = fmt.Sprintf("%s%s; agent %s may or may not have received it.", lostFrame(d), Because(d.Reason), e.agent.Name)
 	default:
 		e.out.WaitingFor = WaitsForAck
 		e.out.Summary = fmt.Sprintf("It was sent to agent %s at %s, which has not acked it.", e.agent.Name, e.when(*e.cmd.DispatchedAt))
@@ -191,7 +191,7 @@ func (e *explanation) ended() {
 	case Completed:
 		e.out.Summary = fmt.Sprintf("It completed at %s, %s after it was issued.", e.when(at), took)
 	case Failed:
-		e.out.Summary = fmt.Sprintf("It failed at %s, %s after it was issued%s.", e.when(at), took, because(e.cmd.Error))
+		e.out.Summary = fmt.Sprintf("It failed at %s, %s after it was issued%s.", e.when(at), took, Because(e.cmd.Error))
 	case Cancelled:
 		by := ""
 		if t := e.last(EventCancelled); t != nil && t.Detail != nil {
@@ -226,7 +226,7 @@ func (e *explanation) whyTimeout(d *Delivery) string {
 	case e.cmd.AckedAt != nil:
 		return "the agent acked it and sent no result"
 	case d != nil && d.Outcome == DeliverySendFailed:
-		return lowerFirst(lostFrame(d)) + because(d.Reason)
+		return lowerFirst(lostFrame(d)) + Because(d.Reason)
 	}
 	return "the agent neither acked it nor sent a result"
 }
@@ -267,8 +267,8 @@ func lowerFirst(s string) string { return strings.ToLower(s[:1]) + s[1:] }
 // when writes a time with its distance from now.
 func (e *explanation) when(t time.Time) string { return term.Time(t, e.now) }
 
-// because turns a recorded reason into the end of a sentence.
-func because(reason *string) string {
+// Because turns a recorded reason into the end of a sentence.
+func Because(reason *string) string {
 	if reason == nil || *reason == "" {
 		return ""
 	}

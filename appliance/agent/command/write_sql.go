@@ -4,17 +4,10 @@ import (
 	"strconv"
 	"time"
 
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/task/retry"
 	"signalbox/store"
 )
-
-// textOrNull binds JSON bytes to a TEXT column.
-func textOrNull(b []byte) any {
-	if b == nil {
-		return nil
-	}
-	return string(b)
-}
 
 // insertCommand stores a new command and returns its number.
 func insertCommand(tx *store.Tx, c Command) (int64, error) {
@@ -37,7 +30,7 @@ func updateCommand(tx *store.Tx, before, c Command) (bool, error) {
 	res, err := tx.Exec(`UPDATE commands SET status = ?, agent_no = ?, result = ?, error = ?, dispatched_at = ?,
 		acked_at = ?, completed_at = ?, timeout_at = ?, timeout_seconds = ?
 		WHERE command_no = ? AND status = ? AND dispatched_at IS ?`,
-		string(c.Status), store.OrNull(c.AgentNo), textOrNull(c.Result), c.Error, store.TimeOrNull(c.DispatchedAt), store.TimeOrNull(c.AckedAt),
+		string(c.Status), store.OrNull(c.AgentNo), task.JSONOrNull(c.Result), c.Error, store.TimeOrNull(c.DispatchedAt), store.TimeOrNull(c.AckedAt),
 		store.TimeOrNull(c.CompletedAt), c.TimeoutAt, store.OrNull(int64(c.Timeout/time.Second)),
 		c.No, string(before.Status), store.TimeOrNull(before.DispatchedAt))
 	return res.RowsAffected() == 1, err

@@ -18,7 +18,6 @@ import (
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/rawjson"
-	"signalbox/appliance/kit/truncate"
 	"signalbox/appliance/term"
 	"signalbox/store"
 )
@@ -262,11 +261,11 @@ func (e *explanation) settled() Explanation {
 			e.out.Summary += " " + e.fire.outcome()
 		}
 	case AckedFailed:
-		e.out.Summary = fmt.Sprintf("The agent reported a failure at %s%s.", when(e.now, end), because(e.fire.ErrorMessage))
+		e.out.Summary = fmt.Sprintf("The agent reported a failure at %s%s.", when(e.now, end), command.Because(e.fire.ErrorMessage))
 	case Failed:
-		e.out.Summary = fmt.Sprintf("It failed at %s%s.", when(e.now, end), because(e.fire.ErrorMessage))
+		e.out.Summary = fmt.Sprintf("It failed at %s%s.", when(e.now, end), command.Because(e.fire.ErrorMessage))
 	case BufferExpired:
-		e.out.Summary = fmt.Sprintf("It was dropped without being sent at %s%s.", when(e.now, end), because(e.fire.ErrorMessage))
+		e.out.Summary = fmt.Sprintf("It was dropped without being sent at %s%s.", when(e.now, end), command.Because(e.fire.ErrorMessage))
 	default:
 		e.out.Summary = "It was created and has not been sent yet."
 	}
@@ -349,14 +348,6 @@ func latency(f Fire) string {
 
 // when writes a time with its distance from now.
 func when(now, t time.Time) string { return term.Time(t, now) }
-
-// because turns a recorded reason into the end of a sentence.
-func because(reason *string) string {
-	if reason == nil || *reason == "" {
-		return ""
-	}
-	return ": " + truncate.Runes(*reason, 200)
-}
 
 // wait is why fires of an engine wait.
 type wait struct {

@@ -25,7 +25,7 @@ func (d *Definition) fromDeclared() {
 		d.Kind = Clocked
 	}
 	d.Queue = optional.Of(optional.Value(d.Queue))
-	orDefault(&d.Source, "imported")
+	d.Source = cmp.Or(d.Source, "imported")
 	if d.Kind != Cron || cmp.Or(d.Scheduler, Own) != Own {
 		return
 	}
@@ -34,18 +34,18 @@ func (d *Definition) fromDeclared() {
 	}
 	// Nothing else marks an entry of CELERY_BEAT_SCHEDULE. By crontab's rule, "Mondays, on days 1 to 31" would be every day.
 	if spelledOut.MatchString(d.Expression) && !strings.HasPrefix(d.Source, "imported_") {
-		orDefault(&d.DayRule, BothDays)
+		d.DayRule = cmp.Or(d.DayRule, BothDays)
 	}
 }
 
 // keepUndeclared keeps what an operator has set and the clients have no words for. They send is_enabled with every start of
 // the application, so it only counts when the declaration has changed.
 func (d *Definition) keepUndeclared(before *Schedule) {
-	orDefault(&d.CatchUp, before.CatchUp)
-	orDefault(&d.Priority, before.Priority)
+	d.CatchUp = cmp.Or(d.CatchUp, before.CatchUp)
+	d.Priority = cmp.Or(d.Priority, before.Priority)
 	d.ExternalID = cmp.Or(d.ExternalID, before.ExternalID)
 	if untab(d.Expression) == before.Expression {
-		orDefault(&d.DayRule, before.DayRule)
+		d.DayRule = cmp.Or(d.DayRule, before.DayRule)
 	}
 	if !before.Ours() || d.SourceHash != nil && same(d.SourceHash, before.SourceHash) {
 		d.IsEnabled = nil

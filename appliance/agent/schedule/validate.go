@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strconv"
@@ -90,12 +91,12 @@ func (d *Definition) schedule() Schedule {
 	s := Schedule{Spec: d.Spec, Scheduler: d.Scheduler, IsEnabled: d.IsEnabled == nil || *d.IsEnabled}
 	s.DisabledReason = d.disabledReason
 	s.Expression, s.Timezone = untab(s.Expression), zoneName(s.Timezone)
-	orDefault(&s.Scheduler, Own)
-	orDefault(&s.Timezone, "UTC")
-	orDefault(&s.Priority, "normal")
-	orDefault(&s.CatchUp, FireOne)
-	orDefault(&s.Source, "dashboard")
-	orDefault(&s.DayRule, usualDayRule(s.Scheduler, s.Source))
+	s.Scheduler = cmp.Or(s.Scheduler, Own)
+	s.Timezone = cmp.Or(s.Timezone, "UTC")
+	s.Priority = cmp.Or(s.Priority, "normal")
+	s.CatchUp = cmp.Or(s.CatchUp, FireOne)
+	s.Source = cmp.Or(s.Source, "dashboard")
+	s.DayRule = cmp.Or(s.DayRule, usualDayRule(s.Scheduler, s.Source))
 	if s.Args == nil {
 		s.Args = []byte("[]")
 	}
@@ -103,12 +104,6 @@ func (d *Definition) schedule() Schedule {
 		s.Kwargs = []byte("{}")
 	}
 	return s
-}
-
-func orDefault[T ~string](s *T, def T) {
-	if *s == "" {
-		*s = def
-	}
 }
 
 // validate checks every field against agents G.1 and names the first that breaks its rule.

@@ -14,18 +14,6 @@ import (
 	"signalbox/store"
 )
 
-// eventState is the client's state after an event of the kind (archive 2.8).
-var eventState = map[pb.JobEventKind]pb.JobState{
-	pb.JobEventKind_JOB_EVENT_KIND_STEP_STARTED:   pb.JobState_JOB_STATE_RUNNING,
-	pb.JobEventKind_JOB_EVENT_KIND_PROGRESS:       pb.JobState_JOB_STATE_RUNNING,
-	pb.JobEventKind_JOB_EVENT_KIND_STALLED:        pb.JobState_JOB_STATE_STALLED,
-	pb.JobEventKind_JOB_EVENT_KIND_RESUMED:        pb.JobState_JOB_STATE_RUNNING,
-	pb.JobEventKind_JOB_EVENT_KIND_STEP_COMPLETED: pb.JobState_JOB_STATE_ASSIGNED,
-	pb.JobEventKind_JOB_EVENT_KIND_STEP_FAILED:    pb.JobState_JOB_STATE_ASSIGNED,
-	pb.JobEventKind_JOB_EVENT_KIND_STEP_CANCELLED: pb.JobState_JOB_STATE_CANCELLED,
-	pb.JobEventKind_JOB_EVENT_KIND_HELD:           pb.JobState_JOB_STATE_MANUAL,
-}
-
 // minorKinds keep the revision.
 var minorKinds = []pb.JobEventKind{pb.JobEventKind_JOB_EVENT_KIND_PROGRESS, pb.JobEventKind_JOB_EVENT_KIND_STALLED,
 	pb.JobEventKind_JOB_EVENT_KIND_RESUMED}
@@ -42,7 +30,7 @@ func (d *Daemon) emit(tx *store.Tx, row *JobRow, lease *Lease, e *pb.JobEvent) e
 	if !slices.Contains(minorKinds, e.Kind) {
 		row.Revision++
 	}
-	row.State = eventState[e.Kind]
+	row.State = valid.EventStates[e.Kind]
 	e.EventId, e.JobId, e.CommandId, e.Step = uuid.NewString(), row.ID.String(), lease.CommandID.String(), lease.Step
 	e.Sequence, e.ResultingRevision, e.State, e.Committed = row.Sequence, row.Revision, row.State, row.Committed
 	e.OccurredAt = timestamppb.New(tx.Now())

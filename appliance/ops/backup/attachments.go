@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"signalbox/appliance/kit/fsync"
+	"signalbox/appliance/ops/installed"
 )
 
 // HasAttachments reports whether the backup at path was made with its attachments, which a plain copy of the database is not.
@@ -183,7 +184,7 @@ func (c carry) file(name string) (carried bool, err error) {
 		if c.link(from, to) == nil || c.linkEarlier(name, to) {
 			return true, nil
 		}
-	case !c.mend || sameFile(from, to) || CheckAttachment(to) == nil || CheckAttachment(from) != nil:
+	case !c.mend || installed.SameFile(from, to) || CheckAttachment(to) == nil || CheckAttachment(from) != nil:
 		return false, nil
 	}
 	in, err := os.Open(from)
@@ -200,12 +201,6 @@ func (c carry) file(name string) (carried bool, err error) {
 func (c carry) linkEarlier(name, to string) bool {
 	from := filepath.Join(c.earlier, name)
 	return c.earlier != "" && (!c.doubt || CheckAttachment(from) == nil) && c.link(from, to) == nil
-}
-
-func sameFile(a, b string) bool {
-	one, err1 := os.Stat(a)
-	two, err2 := os.Stat(b)
-	return err1 == nil && err2 == nil && os.SameFile(one, two)
 }
 
 // hexNames lists the entries of a directory that are named by so many hex digits; a missing directory has none, nor has "".

@@ -13,6 +13,7 @@ import (
 
 	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/appliance/ops/installed"
 	"signalbox/store"
 	"signalbox/store/storetest"
 )
@@ -54,7 +55,7 @@ func TestAttachmentsGoWithTheBackupAndComeBack(t *testing.T) {
 	f, err := d.Add(t.Context(), time.Now())
 	must(t, err)
 	kept := beside(f.Path, suffixAttachments)
-	if all, _ := filepath.Glob(kept + "/*/*"); len(all) != 3 || !sameFile(filepath.Join(media, stays), filepath.Join(kept, stays)) {
+	if all, _ := filepath.Glob(kept + "/*/*"); len(all) != 3 || !installed.SameFile(filepath.Join(media, stays), filepath.Join(kept, stays)) {
 		t.Fatalf("the backup has %v, or no links", all)
 	}
 
@@ -85,7 +86,7 @@ func TestAttachmentsAreCopiedToAnotherDiskOnce(t *testing.T) {
 		must(t, err)
 	}
 	must(t, CheckAttachment(filepath.Join(first, name)))
-	if !sameFile(filepath.Join(first, name), filepath.Join(second, name)) {
+	if !installed.SameFile(filepath.Join(first, name), filepath.Join(second, name)) {
 		t.Error("the second backup has a copy of its own")
 	}
 }
@@ -116,9 +117,9 @@ func TestRootTakesNoAttachmentFromItsOwner(t *testing.T) {
 		must(t, os.Chown(dataDir, c.dir, c.dir))
 		_, err := RestoreAttachments(t.Context(), path, filepath.Join(dataDir, "media"))
 		must(t, err)
-		if ownerOf(kept) != server || ownerOf(restored) != c.wanted || sameFile(kept, restored) != c.linked {
+		if ownerOf(kept) != server || ownerOf(restored) != c.wanted || installed.SameFile(kept, restored) != c.linked {
 			t.Errorf("%s: the backup's is of user %d, the restored one of %d; linked: %t", c.name, ownerOf(kept), ownerOf(restored),
-				sameFile(kept, restored))
+				installed.SameFile(kept, restored))
 		}
 	}
 }
@@ -141,7 +142,7 @@ func TestBackupAfterAFailedDrillInheritsNoDamage(t *testing.T) {
 	r.pass(day)
 	second := beside(r.look().Path, suffixAttachments)
 	must(t, CheckAttachment(filepath.Join(second, rots)))
-	if !sameFile(filepath.Join(first, stays), filepath.Join(second, stays)) {
+	if !installed.SameFile(filepath.Join(first, stays), filepath.Join(second, stays)) {
 		t.Error("what was whole was copied again")
 	}
 

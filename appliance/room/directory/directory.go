@@ -199,14 +199,5 @@ func named(err error, format string, args ...any) error {
 	return err
 }
 
-// newID makes an id that sorts by its time.
-func newID() (uuid.UUID, error) {
-	id, err := uuid.NewV7()
-	if err != nil {
-		return uuid.Nil, fault.Wrap(fault.Internal, err, "make an id")
-	}
-	return id, nil
-}
-
 // some cuts a list of names for the audit log.
 func some(names []string) []string { return names[:min(len(names), maxListed)] }

@@ -66,7 +66,7 @@ func (d *Directory) CreateDocument(ctx context.Context, by room.Actor, id uuid.U
 	if err := checkDocument(doc); err != nil {
 		return Document{}, err
 	}
-	if doc.ID, err = newID(); err != nil {
+	if doc.ID, err = room.NewID(); err != nil {
 		return Document{}, err
 	}
 	err = d.st.Update(ctx, "create room document", func(tx *store.Tx) error {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 	"signalbox/store"
@@ -105,23 +106,9 @@ func candidates(tx store.Reader, text string) ([]room.Room, error) {
 	if err != nil || len(found) > 0 {
 		return found, err
 	}
-	low, high, ok := idRange(text)
+	low, high, ok := access.IDRange(text)
 	if !ok {
 		return nil, nil
 	}
 	return roomsBetween(tx, low, high, false, maxFound)
-}
-
-// idRange returns the lowest and the highest id that begin with the hex digits of the text, in which hyphens are ignored.
-func idRange(text string) (low, high uuid.UUID, ok bool) {
-	digits := strings.ToLower(strings.ReplaceAll(text, "-", ""))
-	if len(digits) < 4 || len(digits) > 32 || strings.Trim(digits, "0123456789abcdef") != "" {
-		return low, high, false
-	}
-	low, err := uuid.Parse(digits + strings.Repeat("0", 32-len(digits)))
-	if err != nil {
-		return low, high, false
-	}
-	high, err = uuid.Parse(digits + strings.Repeat("f", 32-len(digits)))
-	return low, high, err == nil
 }

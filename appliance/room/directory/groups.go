@@ -52,7 +52,7 @@ func (d *Directory) CreateGroup(ctx context.Context, by room.Actor, n NewGroup) 
 		return Group{}, err
 	}
 	g = Group{Name: n.Name, Description: n.Description, Color: n.Color, OwnerNo: by.OwnerNo}
-	if g.ID, err = newID(); err != nil {
+	if g.ID, err = room.NewID(); err != nil {
 		return Group{}, err
 	}
 	err = d.st.Update(ctx, "create room group", func(tx *store.Tx) (err error) {

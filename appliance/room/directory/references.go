@@ -59,7 +59,7 @@ func (d *Directory) CreateReference(ctx context.Context, by room.Actor, n NewRef
 			"must be public for a reference that nobody owns: its maker has no owner")
 	}
 	var err error
-	if r.ID, err = newID(); err != nil {
+	if r.ID, err = room.NewID(); err != nil {
 		return Reference{}, err
 	}
 	err = d.st.Update(ctx, "create reference", func(tx *store.Tx) (err error) {

@@ -38,7 +38,7 @@ func (d *Identity) registerAll(ctx context.Context, by Registrant, all []NewAgen
 	for i := range all {
 		err := all[i].check()
 		if err == nil {
-			ids[i], err = newID()
+			ids[i], err = room.NewID()
 		}
 		if err != nil {
 			return nil, err
@@ -197,7 +197,7 @@ func (d *Identity) changeAgent(ctx context.Context, op string, by room.Actor, id
 	return d.st.Update(ctx, op, func(tx *store.Tx) error {
 		a, err := agentSeenBy(tx, by, id)
 		if err != nil {
-			return named(err, "agent")
+			return fault.Named(err, "agent")
 		}
 		return fn(tx, &a)
 	})
@@ -308,7 +308,7 @@ func (d *Identity) AgentNamed(ctx context.Context, name string) (room.Agent, err
 func (d *Identity) viewAgent(ctx context.Context, find func(store.Reader) (room.Agent, error)) (a room.Agent, err error) {
 	err = d.st.View(ctx, func(tx store.Reader) error {
 		a, err = find(tx)
-		return named(err, "agent")
+		return fault.Named(err, "agent")
 	})
 	return a, err
 }

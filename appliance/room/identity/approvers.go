@@ -22,7 +22,7 @@ func (d *Identity) Approvers(ctx context.Context, by room.Actor, id uuid.UUID) (
 	err = d.st.View(ctx, func(tx store.Reader) error {
 		a, err := agentSeenBy(tx, by, id)
 		if err != nil {
-			return named(err, "agent")
+			return fault.Named(err, "agent")
 		}
 		if err := mayManage(by, a, false); err != nil {
 			return err

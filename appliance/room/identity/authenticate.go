@@ -92,7 +92,7 @@ func (d *Identity) AuthenticateRegistrant(ctx context.Context, authorization str
 			return err
 		}
 		owner, err = personByNo(tx, k.PersonNo)
-		return named(err, "owner")
+		return fault.Named(err, "owner")
 	})
 	switch {
 	case fault.Is(err, fault.NotFound) || err == nil && !secret.Equal(stored, hash):

@@ -5,7 +5,6 @@ package identity
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"time"
 
 	"github.com/google/uuid"
@@ -124,21 +123,4 @@ func (d *Identity) append(ctx context.Context, tx *store.Tx, by room.Actor, e au
 	}
 	e.UserID, e.SourceIP, e.UserAgent = optional.Of(who), optional.Of(from.SourceIP), optional.Of(from.UserAgent)
 	return d.log.Append(tx, e)
-}
-
-// newID makes an id in the order of time.
-func newID() (uuid.UUID, error) {
-	id, err := uuid.NewV7()
-	if err != nil {
-		return id, fault.Wrap(fault.Internal, err, "make an id")
-	}
-	return id, nil
-}
-
-// named makes a NotFound that says what was not found, and passes any other error.
-func named(err error, what string) error {
-	if fault.Is(err, fault.NotFound) {
-		return fault.Wrap(fault.NotFound, errors.Unwrap(err), "%s not found", what)
-	}
-	return err
 }

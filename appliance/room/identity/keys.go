@@ -55,7 +55,7 @@ func (d *Identity) CreateKey(ctx context.Context, by room.Actor, n NewKey) (Key,
 	if err := d.mayCreateKey(by, &n); err != nil {
 		return Key{}, secret.Text{}, err
 	}
-	id, err := newID()
+	id, err := room.NewID()
 	if err != nil {
 		return Key{}, secret.Text{}, err
 	}
@@ -155,7 +155,7 @@ func (d *Identity) RevokeKey(ctx context.Context, by room.Actor, id uuid.UUID) e
 			return fault.New(fault.NotFound, "registration key not found")
 		}
 		if err != nil {
-			return named(err, "registration key")
+			return fault.Named(err, "registration key")
 		}
 		live, err := revokeKey(tx, id)
 		if err != nil || !live {

@@ -68,7 +68,7 @@ func (n NewPerson) person() (room.Person, error) {
 		err = checkRole(p.Role)
 	}
 	if err == nil {
-		p.ID, err = newID()
+		p.ID, err = room.NewID()
 	}
 	return p, err
 }
@@ -162,7 +162,7 @@ func (d *Identity) ensurePerson(ctx context.Context, tx *store.Tx, kind room.Per
 	if kind == room.PersonBootstrap {
 		p.Name, p.Email = "Bootstrap", BootstrapEmail
 	}
-	if p.ID, err = newID(); err != nil {
+	if p.ID, err = room.NewID(); err != nil {
 		return p, err
 	}
 	return p, d.insertPerson(ctx, tx, room.Platform(), &p, Secrets{})
@@ -172,7 +172,7 @@ func (d *Identity) ensurePerson(ctx context.Context, tx *store.Tx, kind room.Per
 func (d *Identity) Person(ctx context.Context, id uuid.UUID) (p room.Person, err error) {
 	err = d.st.View(ctx, func(tx store.Reader) error {
 		p, err = PersonByID(tx, id)
-		return named(err, "person")
+		return fault.Named(err, "person")
 	})
 	return p, err
 }
@@ -221,7 +221,7 @@ func (d *Identity) PersonNamed(ctx context.Context, text string) (p room.Person,
 		p = found[0]
 		return nil
 	})
-	return p, named(err, "person")
+	return p, fault.Named(err, "person")
 }
 
 // SetPassword gives a person a password, which voids every cookie of that person. An admin or the person itself may.
@@ -257,7 +257,7 @@ func (d *Identity) changePerson(ctx context.Context, op string, id uuid.UUID, fn
 	return d.st.Update(ctx, op, func(tx *store.Tx) error {
 		p, err := PersonByID(tx, id)
 		if err != nil {
-			return named(err, "person")
+			return fault.Named(err, "person")
 		}
 		return fn(tx, &p)
 	})

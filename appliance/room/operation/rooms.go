@@ -2,6 +2,7 @@ package operation
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -196,7 +197,7 @@ func (r *request) invitations() ([]directory.Invitation, error) {
 		list[i].Listening = true
 	}
 	aliases, _ := value[map[string]string](r, "aliases")
-	for _, name := range sortedKeys(aliases) {
+	for _, name := range slices.Sorted(maps.Keys(aliases)) {
 		i, ok := at[name]
 		if !ok {
 			return nil, fault.Field("aliases", "%.80q is not among agent_names", name)
@@ -449,13 +450,4 @@ func idOrNull(id uuid.UUID) *string {
 	}
 	s := id.String()
 	return &s
-}
-
-func sortedKeys(m map[string]string) []string {
-	keys := make([]string, 0, len(m))
-	for k := range m {
-		keys = append(keys, k)
-	}
-	slices.Sort(keys)
-	return keys
 }

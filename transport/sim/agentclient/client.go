@@ -112,7 +112,7 @@ func (e *Event) append(dst []byte) []byte {
 	dst = rawjson.AppendString(append(dst, `,"engine":`...), e.Engine)
 	dst = append(append(dst, `,"id":"`...), e.ID.String()...)
 	dst = rawjson.AppendString(append(dst, `","kind":`...), e.Kind)
-	dst = agentwire.AppendTime(append(dst, `,"occurred_at":"`...), e.OccurredAt)
+	dst = rawjson.AppendTime(append(dst, `,"occurred_at":"`...), e.OccurredAt)
 	dst = rawjson.AppendString(append(dst, `","task_id":`...), e.TaskID)
 	return append(dst, '}')
 }

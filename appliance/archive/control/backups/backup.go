@@ -257,18 +257,9 @@ func (s *Service) Load(tx store.Reader) ([]*Backup, error) {
 	machines, err := batch.Machines(tx)
 	for _, b := range all {
 		b.Policy = policies[b.policyNo]
-		b.From, b.To = machineOf(machines, b.Policy.Source), machineOf(machines, b.Target)
+		b.From, b.To = batch.MachineOf(machines, b.Policy.Source), batch.MachineOf(machines, b.Target)
 	}
 	return all, err
-}
-
-func machineOf(all map[int64]*batch.Machine, id uuid.UUID) *batch.Machine {
-	for _, m := range all {
-		if m.ID == id {
-			return m
-		}
-	}
-	return &batch.Machine{ID: id, Name: "a forgotten daemon"}
 }
 
 // Keep gives a policy exactly these backups. The files of one that it loses stay at their destination.

@@ -28,7 +28,7 @@ func (s *Service) CopiesAt(ctx context.Context, destination uuid.UUID) (list []C
 	}); err != nil {
 		return nil, err
 	}
-	m := machineOf(machines, destination)
+	m := batch.MachineOf(machines, destination)
 	if m.No == 0 {
 		return nil, fault.New(fault.NotFound, "there is no daemon %s", destination).At("daemon")
 	}

@@ -258,7 +258,7 @@ func (r *Restore) turn(to RestoreState) {
 // driveRestore starts the next part of an open restore, and otherwise returns when to try again. It needs the lock.
 func (s *Service) driveRestore(r *Restore) time.Time {
 	i := slices.IndexFunc(r.Parts, func(p *Part) bool { return p.Reached != r.State })
-	from, to := machineOf(r.machines, r.Parts[i].From.ID), machineOf(r.machines, r.Parts[i].To.ID)
+	from, to := batch.MachineOf(r.machines, r.Parts[i].From.ID), batch.MachineOf(r.machines, r.Parts[i].To.ID)
 	return s.start(&s.workerOf(r.ID).run, time.Time{}, "", from, to, func(ctx context.Context) error {
 		report, err := s.restorePart(ctx, r, r.Parts[i], from, to)
 		if ctx.Err() != nil {

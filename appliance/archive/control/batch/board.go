@@ -33,6 +33,16 @@ type Machine struct {
 	Mismatch string // as in archive.Link
 }
 
+// MachineOf never returns nil: a daemon that is forgotten has the number 0.
+func MachineOf(all map[int64]*Machine, id uuid.UUID) *Machine {
+	for _, m := range all {
+		if m.ID == id {
+			return m
+		}
+	}
+	return &Machine{ID: id, Name: "a forgotten daemon"}
+}
+
 // board is all that decides whether an item may start, at one moment.
 type board struct {
 	now      time.Time

@@ -118,15 +118,7 @@ type openJob struct {
 	wait               pb.WaitReason
 }
 
-// machine never returns nil: a daemon that is forgotten has the number 0.
-func (w *world) machine(id uuid.UUID) *batch.Machine {
-	for _, m := range w.machines {
-		if m.ID == id {
-			return m
-		}
-	}
-	return &batch.Machine{ID: id, Name: "a forgotten daemon"}
-}
+func (w *world) machine(id uuid.UUID) *batch.Machine { return batch.MachineOf(w.machines, id) }
 
 func (w *world) nameOf(id uuid.UUID) string { return w.machine(id).Name }
 

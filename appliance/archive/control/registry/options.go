@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"time"
 
@@ -28,21 +29,14 @@ type Liveness struct {
 }
 
 func (l *Liveness) setDefaults() {
-	orDefault(&l.HeartbeatInterval, 15*time.Second)
-	orDefault(&l.OfflineThreshold, 45*time.Second)
-	orDefault(&l.StableReset, 60*time.Second)
-	orDefault(&l.ReconnectInitial, time.Second)
-	orDefault(&l.ReconnectCap, 60*time.Second)
-	orDefault(&l.CommandRetry, 15*time.Second)
-	orDefault(&l.CommandAttempts, 3)
-	orDefault(&l.RegistrationDeadline, 10*time.Second)
-}
-
-func orDefault[T comparable](p *T, d T) {
-	var zero T
-	if *p == zero {
-		*p = d
-	}
+	l.HeartbeatInterval = cmp.Or(l.HeartbeatInterval, 15*time.Second)
+	l.OfflineThreshold = cmp.Or(l.OfflineThreshold, 45*time.Second)
+	l.StableReset = cmp.Or(l.StableReset, 60*time.Second)
+	l.ReconnectInitial = cmp.Or(l.ReconnectInitial, time.Second)
+	l.ReconnectCap = cmp.Or(l.ReconnectCap, 60*time.Second)
+	l.CommandRetry = cmp.Or(l.CommandRetry, 15*time.Second)
+	l.CommandAttempts = cmp.Or(l.CommandAttempts, 3)
+	l.RegistrationDeadline = cmp.Or(l.RegistrationDeadline, 10*time.Second)
 }
 
 // Digest is the SHA-256 of a token: the only form in which tokens are kept.

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -373,11 +374,11 @@ func limitsOf(l *pb.Limits) *pb.Limits {
 	if l != nil {
 		out = proto.CloneOf(l)
 	}
-	orDefault(&out.MaxEnvelopeBytes, 1<<20)
-	orDefault(&out.MaxChunkEntries, 500)
-	orDefault(&out.MaxOutboundEnvelopes, 256)
-	orDefault(&out.MaxOutboundBytes, 8<<20)
-	orDefault(&out.MaxActiveCursors, 256)
+	out.MaxEnvelopeBytes = cmp.Or(out.MaxEnvelopeBytes, 1<<20)
+	out.MaxChunkEntries = cmp.Or(out.MaxChunkEntries, 500)
+	out.MaxOutboundEnvelopes = cmp.Or(out.MaxOutboundEnvelopes, 256)
+	out.MaxOutboundBytes = cmp.Or(out.MaxOutboundBytes, 8<<20)
+	out.MaxActiveCursors = cmp.Or(out.MaxActiveCursors, 256)
 	return out
 }
 

@@ -68,8 +68,5 @@ func afterwards(err, cleanup error) error {
 	return fmt.Errorf("%w; and while its traces were removed: %v", outcome(err), cleanup)
 }
 
-// isNotFound reports a name that is not there.
-func isNotFound(err error) bool { return beneath.IsNotFound(err) }
-
 // isTaken reports a name, or a directory that is not empty, in the way.
 func isTaken(err error) bool { return beneath.CodeOf(err) == beneath.PathConflict }

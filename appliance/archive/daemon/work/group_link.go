@@ -59,7 +59,7 @@ func (m *build) findInMembers(ctx context.Context) error {
 func (m *build) linkToMember(ctx context.Context, f *target) error {
 	from := f.member
 	got, err := copyfile.Digest(ctx, from.root, from.name, copyfile.Options{Limit: m.w.o.Read, Progress: m.meter.within})
-	if err != nil && !isNotFound(err) {
+	if err != nil && !beneath.IsNotFound(err) {
 		return err
 	}
 	if want := digestOf(f.file.GetSha256()); err != nil || want == nil || got.SHA256 != *want {

@@ -134,7 +134,7 @@ func (f *inPlace) backUp(ctx context.Context, shared bool) error {
 		return err
 	}
 	partial := f.saved + ".partial"
-	if err := f.root.Unlink(partial); err != nil && !isNotFound(err) {
+	if err := f.root.Unlink(partial); err != nil && !beneath.IsNotFound(err) {
 		return err
 	}
 	methods := []pb.MaterializeMethod{pb.MaterializeMethod_MATERIALIZE_METHOD_REFLINK, pb.MaterializeMethod_MATERIALIZE_METHOD_COPY_SPARSE}

@@ -36,7 +36,7 @@ func unpin(ctx context.Context, job *daemon.Job, r *beneath.Root, e daemon.Journ
 	if _, there, err := found(r, pin); err != nil || !there {
 		return err
 	}
-	if err := r.Link(pin, r, e.Name); err != nil && !isTaken(err) && !isNotFound(err) && !beneath.IsCrossDevice(err) {
+	if err := r.Link(pin, r, e.Name); err != nil && !isTaken(err) && !beneath.IsNotFound(err) && !beneath.IsCrossDevice(err) {
 		return err
 	}
 	if err := notePin(ctx, job, e, daemon.Removed); err != nil {

@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/archive/files/layout"
 )
 
@@ -96,13 +97,13 @@ func (w *Worker) notKept(job *daemon.Job, root *beneath.Root, tree *backend.Tree
 	// Two daemons that may not read the same files count them differently: any name in a directory without a torrent tells.
 	inside := func(name string) bool {
 		return !tree.Header.GetMetainfoAvailable() && tree.Files.Len() > 0 &&
-			strings.HasPrefix(name, path.Join(tree.Location.Dir, top(tree.Files.Entry(0).GetPath()))+"/")
+			strings.HasPrefix(name, path.Join(tree.Location.Dir, folder.Top(tree.Files.Entry(0).GetPath()))+"/")
 	}
 	mark := keeps(job)
 	look := func(r *beneath.Root, dir string, name func(place string) string) error {
 		place, err := r.ReadFile(path.Join(dir, mark), maxPath)
 		switch {
-		case isNotFound(err):
+		case beneath.IsNotFound(err):
 			return nil
 		case err != nil:
 			return fmt.Errorf("cannot check whether this content is the remaining copy, so nothing was evicted: %w", err)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"path"
-	"strings"
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
@@ -388,10 +387,4 @@ func (w *Worker) adopt(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, e
 	}
 	e.ProvenanceSha256 = p.sum()
 	return &pb.StepEvidence{Evidence: &pb.StepEvidence_Materialize{Materialize: e}}, nil
-}
-
-// top is the first component of a path.
-func top(name string) string {
-	first, _, _ := strings.Cut(name, "/")
-	return first
 }

@@ -24,7 +24,7 @@ func asListed(f *pb.FileEntry, name string, st beneath.Stat) error {
 func (w *Worker) movable(job *daemon.Job, r *beneath.Root, saveDir string, files []daemon.JournalEntry) error {
 	above := layout.TrashDir(job.ID.String())
 	trash, err := r.Lstat(above)
-	for isNotFound(err) && above != "." {
+	for beneath.IsNotFound(err) && above != "." {
 		above = path.Dir(above)
 		trash, err = r.Lstat(above)
 	}

@@ -53,7 +53,7 @@ func syncUnread(ctx context.Context, disk *beneath.ReadBack, tree *backend.Tree)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if err := disk.SyncDirs(dir); err != nil && !isNotFound(err) {
+		if err := disk.SyncDirs(dir); err != nil && !beneath.IsNotFound(err) {
 			return err
 		}
 	}

@@ -68,7 +68,7 @@ func sameInode(e daemon.JournalEntry, st beneath.Stat) bool {
 // found describes a name, and whether it is there.
 func found(r *beneath.Root, name string) (beneath.Stat, bool, error) {
 	st, err := r.Lstat(name)
-	if isNotFound(err) {
+	if beneath.IsNotFound(err) {
 		return st, false, nil
 	}
 	return st, err == nil, err
@@ -158,7 +158,7 @@ func (w *Worker) removeTree(ctx context.Context, r *beneath.Root, name string) e
 		}
 		return shared.unlink(ctx, r, path.Join(payload, e.Name))
 	})
-	if err != nil && !isNotFound(err) {
+	if err != nil && !beneath.IsNotFound(err) {
 		return err
 	}
 	if err := shared.flush(ctx); err != nil {

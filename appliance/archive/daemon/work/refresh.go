@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/archive/files/layout"
 	"signalbox/appliance/archive/files/pathrule"
 )
@@ -53,7 +54,7 @@ func (m *build) earlierCopy(ctx context.Context) (*backend.Tree, error) {
 	case h.GetContentRevision() != plan.GetContentRevision() || h.GetShapeRevision() != plan.GetShapeRevision():
 		return nil, staleCopy(h.GetTouchedLast(), "the copy has changed since the preview"+touched(tree))
 	case h.GetMetainfoAvailable() && mirrors(m.job) || tree.Location.RootID != m.toID || tree.Files.Len() > 0 && name != "" &&
-		path.Join(tree.Location.Dir, top(tree.Files.Entry(0).GetPath())) != finalName(m.job, name):
+		path.Join(tree.Location.Dir, folder.Top(tree.Files.Entry(0).GetPath())) != finalName(m.job, name):
 		return nil, failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "tree.refresh.resource_id must name the content without a torrent that stands at "+
 			"the job's destination", "resource_id", plan.GetResourceId())
 	}

@@ -121,7 +121,7 @@ func (w *Worker) unretireOne(ctx context.Context, job *daemon.Job, r *beneath.Ro
 		return err
 	}
 	err := w.move(ctx, job, r, e.TempName, e.Name)
-	if isNotFound(err) { // somebody removed the directory that the refresh had emptied
+	if beneath.IsNotFound(err) { // somebody removed the directory that the refresh had emptied
 		if _, err = r.MkdirAll(path.Dir(e.Name), usable); err == nil {
 			err = w.move(ctx, job, r, e.TempName, e.Name)
 		}

@@ -206,13 +206,13 @@ func (w *Worker) removeTrashed(job *daemon.Job, rootID string, list []backend.Tr
 		if err != nil {
 			return err
 		}
-		if err := r.Unlink(t.Name); err != nil && !isNotFound(err) {
+		if err := r.Unlink(t.Name); err != nil && !beneath.IsNotFound(err) {
 			return err
 		}
 		dirs[r] = true
 	}
 	for r := range dirs {
-		if err := r.Rmdir(layout.TrashDir(job.ID.String())); err != nil && !isNotFound(err) && !isTaken(err) {
+		if err := r.Rmdir(layout.TrashDir(job.ID.String())); err != nil && !beneath.IsNotFound(err) && !isTaken(err) {
 			return err
 		}
 	}

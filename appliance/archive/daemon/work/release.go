@@ -388,7 +388,7 @@ func mirrorDirs(job *daemon.Job, r *beneath.Root, dirs []daemon.JournalEntry) er
 	for _, d := range slices.Backward(dirs) {
 		name := path.Join(layout.TrashDir(job.ID.String()), d.Name)
 		st, err := r.Lstat(name)
-		if isNotFound(err) {
+		if beneath.IsNotFound(err) {
 			if _, err = r.MkdirAll(name, usable); err == nil {
 				st, err = r.Lstat(name)
 			}

@@ -267,7 +267,7 @@ func giveBack(e daemon.JournalEntry, st beneath.Stat, name string, from, to *ben
 		if err == nil && !there {
 			err = to.RenameNoReplace(name, from, payload)
 		}
-		if !there && !beneath.IsUnsupported(err) && !isNotFound(err) { // the job directory may be gone
+		if !there && !beneath.IsUnsupported(err) && !beneath.IsNotFound(err) { // the job directory may be gone
 			return err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/daemon"
+	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/layout"
 )
 
@@ -53,7 +54,7 @@ func (w *Worker) received(ctx context.Context, job *daemon.Job, name, digest str
 		return nil, err
 	}
 	got, err := layout.Receive(r, dir, expectation(job, digest))
-	if isNotFound(err) {
+	if beneath.IsNotFound(err) {
 		return nil, incomplete(dir, err.Error())
 	}
 	return got, err

@@ -131,7 +131,7 @@ func (w *Worker) root(id, what string) (*beneath.Root, error) {
 		return nil, failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "the job names no "+what)
 	}
 	r, err := w.o.Roots.Root(id)
-	if r == nil && isNotFound(err) {
+	if r == nil && beneath.IsNotFound(err) {
 		return nil, failure(pb.ErrorCode_ERROR_CODE_NOT_FOUND, fmt.Sprintf("the %s %q is not configured on this machine", what, id), "root_id", id)
 	}
 	return r, err

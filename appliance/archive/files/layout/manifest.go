@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/torrent"
 	"signalbox/appliance/archive/wire/frame"
+	"signalbox/appliance/archive/wire/frame/canonical"
 	"signalbox/appliance/archive/wire/valid"
 )
 
@@ -50,7 +51,7 @@ func Seal(root *beneath.Root, m *pb.TransferManifest, now time.Time) (*Dir, erro
 	case len(content) > MaxManifest:
 		return nil, invalid(ManifestFile, "%d bytes, at most %d can be written", len(content), MaxManifest)
 	}
-	d := &Dir{Root: root, Name: JobDir(m.JobId, m.Attempt), Manifest: m, SHA256: digest(content), Bytes: uint64(len(content))}
+	d := &Dir{Root: root, Name: JobDir(m.JobId, m.Attempt), Manifest: m, SHA256: canonical.SumOf(content), Bytes: uint64(len(content))}
 	marker, err := frame.Marshal(d.marker(timestamppb.New(now)))
 	if err != nil {
 		return nil, invalid(MarkerFile, "%w", err)
@@ -90,7 +91,7 @@ func open(root *beneath.Root, name string, exp Expect) (*Dir, error) {
 
 // Accept checks the marker and the manifest that are meant for a job directory. The manifest's digest is compared before it is parsed.
 func Accept(root *beneath.Root, name string, marker, manifest []byte, exp Expect) (*Dir, error) {
-	d := &Dir{Root: root, Name: name, Manifest: &pb.TransferManifest{}, SHA256: digest(manifest), Bytes: uint64(len(manifest))}
+	d := &Dir{Root: root, Name: name, Manifest: &pb.TransferManifest{}, SHA256: canonical.SumOf(manifest), Bytes: uint64(len(manifest))}
 	ready := &pb.ReadyMarker{}
 	if v := frame.DecodeFile(marker, ready); v != nil {
 		return nil, failure(v.Code, d.Path(MarkerFile), "%w", v)
@@ -127,7 +128,7 @@ func (d *Dir) ReadTorrent() (err error) {
 	if d.Metainfo, err = d.Root.ReadFile(name, torrent.MaxMetainfoBytes); err != nil {
 		return err
 	}
-	if sum := digest(d.Metainfo); sum != artifact.Sha256 {
+	if sum := canonical.SumOf(d.Metainfo); sum != artifact.Sha256 {
 		return failure(integrity, name, "has SHA-256 %s, the manifest says %s", sum, artifact.Sha256)
 	}
 	if d.Torrent, err = torrent.Parse(d.Metainfo); err != nil {

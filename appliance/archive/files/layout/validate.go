@@ -1,7 +1,6 @@
 package layout
 
 import (
-	"crypto/sha256"
 	"encoding/hex"
 	"slices"
 	"strings"
@@ -21,11 +20,6 @@ type Expect struct {
 	Definition     *pb.JobDefinition // of the assigned job
 	RouteKind      pb.RouteKind
 	ManifestSHA256 string // from an evidence
-}
-
-func digest(b []byte) string {
-	sum := sha256.Sum256(b)
-	return hex.EncodeToString(sum[:])
 }
 
 // ValidateManifest holds a manifest to archive 7.2: its own parts, then what the receiver expects, then whether

@@ -130,8 +130,8 @@ func (c *checker) definition(m *pb.JobDefinition) {
 	}
 }
 
-// eventStates is the client's state after an event of each kind.
-var eventStates = map[pb.JobEventKind]pb.JobState{
+// EventStates is the client's state after an event of each kind (archive 2.8).
+var EventStates = map[pb.JobEventKind]pb.JobState{
 	pb.JobEventKind_JOB_EVENT_KIND_STEP_STARTED:   pb.JobState_JOB_STATE_RUNNING,
 	pb.JobEventKind_JOB_EVENT_KIND_PROGRESS:       pb.JobState_JOB_STATE_RUNNING,
 	pb.JobEventKind_JOB_EVENT_KIND_STALLED:        pb.JobState_JOB_STATE_STALLED,
@@ -145,7 +145,7 @@ var eventStates = map[pb.JobEventKind]pb.JobState{
 func (c *checker) event(m *pb.JobEvent) {
 	const held = pb.JobEventKind_JOB_EVENT_KIND_HELD
 	c.must(m.Step != 0 || m.Kind == pb.JobEventKind_JOB_EVENT_KIND_STEP_CANCELLED || m.Kind == held, "step", "is required for this kind")
-	c.must(m.State == eventStates[m.Kind], "state", "must be that of the kind")
+	c.must(m.State == EventStates[m.Kind], "state", "must be that of the kind")
 	switch m.Kind {
 	case pb.JobEventKind_JOB_EVENT_KIND_PROGRESS, pb.JobEventKind_JOB_EVENT_KIND_STALLED, pb.JobEventKind_JOB_EVENT_KIND_RESUMED:
 		c.must(m.Progress != nil, "progress", "is required for this kind")
