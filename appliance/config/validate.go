@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"sort"
 	"strings"
 
@@ -96,12 +97,7 @@ func (v *validator) add(path, msg string) {
 }
 
 func (v *validator) fine(paths ...string) bool {
-	for _, p := range paths {
-		if v.bad[p] {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(paths, func(p string) bool { return v.bad[p] })
 }
 
 // name writes a key with every name by which an operator may know it, and where its value came from.

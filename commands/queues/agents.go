@@ -2,9 +2,9 @@ package queues
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
-	"sort"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -129,11 +129,7 @@ func bracket(s string) string {
 }
 
 func capabilityText(caps map[string][]string) string {
-	adapters := make([]string, 0, len(caps))
-	for name := range caps {
-		adapters = append(adapters, name)
-	}
-	sort.Strings(adapters)
+	adapters := slices.Sorted(maps.Keys(caps))
 	parts := make([]string, 0, len(adapters))
 	for _, name := range adapters {
 		parts = append(parts, name+": "+strings.Join(caps[name], " "))

@@ -3,6 +3,7 @@ package queues
 import (
 	"context"
 	"encoding/json"
+	"maps"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -197,11 +198,7 @@ retried are skipped and listed.`,
 
 // withoutEmpty drops members that are empty strings.
 func withoutEmpty(m map[string]any) map[string]any {
-	for k, v := range m {
-		if v == "" {
-			delete(m, k)
-		}
-	}
+	maps.DeleteFunc(m, func(_ string, v any) bool { return v == "" })
 	return m
 }
 

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -139,12 +140,7 @@ func showRoomAgent(o *cli.Options, a shape.RoomAgentDetail) error {
 }
 
 func mentions(reasons []shape.DeafReason, code string) bool {
-	for _, r := range reasons {
-		if r.Code == code {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(reasons, func(r shape.DeafReason) bool { return r.Code == code })
 }
 
 func newRoomAgentsWatchCommand(opts *cli.Options) *cobra.Command {

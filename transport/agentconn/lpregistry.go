@@ -1,6 +1,7 @@
 package agentconn
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -301,10 +302,5 @@ func (r *lpRegistry[S]) forget(agent uuid.UUID, a *lpAgent[S]) {
 }
 
 func (a *lpAgent[S]) isRetired(nonce string) bool {
-	for _, n := range a.retired {
-		if n.nonce == nonce {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(a.retired, func(n retiredNonce) bool { return n.nonce == nonce })
 }

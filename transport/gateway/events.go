@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"math"
 	"net/http"
 	"slices"
@@ -202,11 +203,8 @@ func (e *eventStream) nudge() { wake.Hint(e.hint) }
 func (e *eventStream) take() (dirty []int64, changed bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for no := range e.dirty {
-		dirty = append(dirty, no)
-	}
+	dirty = slices.Sorted(maps.Keys(e.dirty))
 	clear(e.dirty)
-	slices.Sort(dirty)
 	changed, e.changed = e.changed, false
 	return dirty, changed
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -133,12 +134,7 @@ func (c *Commands) IssueIn(tx *store.Tx, p access.Principal, r IssueRequest) (Is
 // connected reports whether the agent holds a socket. A parked poll does not count: a long-poll agent is there when its
 // uploads say so (agents E.5).
 func (c *Commands) connected(agentID uuid.UUID) bool {
-	for _, s := range c.presence.Sessions(agentID) {
-		if s.Transport == agent.WebSocket {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(c.presence.Sessions(agentID), func(s SessionInfo) bool { return s.Transport == agent.WebSocket })
 }
 
 // admitted finds project and agent and applies the 404, 422 and 409 checks.

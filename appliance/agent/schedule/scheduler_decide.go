@@ -3,6 +3,7 @@ package schedule
 import (
 	"context"
 	"fmt"
+	"maps"
 	"time"
 
 	"signalbox/appliance/agent/command"
@@ -63,11 +64,7 @@ func (s *Scheduler) decideBatch(ctx context.Context, of lane) (batch, error) {
 func (s *Scheduler) due(ctx context.Context, of lane) (out []Due, err error) {
 	err = s.st.View(ctx, func(tx store.Reader) error {
 		now := tx.Now()
-		for no, until := range s.asides {
-			if !now.Before(until) {
-				delete(s.asides, no)
-			}
-		}
+		maps.DeleteFunc(s.asides, func(_ int64, until time.Time) bool { return !now.Before(until) })
 		// A slot on time is late by less than the grace.
 		q := DueQuery{After: now.Add(-s.opts.Grace), UpTo: now, Limit: batchFires + len(s.asides)}
 		if of != onTime {

@@ -13,6 +13,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"regexp"
@@ -204,11 +205,7 @@ func (r *report) endPackage(e event) {
 }
 
 func (r *report) sum() {
-	var names []string
-	for name := range r.seconds {
-		names = append(names, name)
-	}
-	slices.SortFunc(names, func(a, b string) int { return cmp.Or(cmp.Compare(r.seconds[b], r.seconds[a]), cmp.Compare(a, b)) })
+	names := slices.SortedFunc(maps.Keys(r.seconds), func(a, b string) int { return cmp.Or(cmp.Compare(r.seconds[b], r.seconds[a]), cmp.Compare(a, b)) })
 	fmt.Fprintln(r.out, "\nSlowest tests:")
 	for _, name := range names[:min(slowest, len(names))] {
 		fmt.Fprintf(r.out, "%6.1fs  %s\n", r.seconds[name], name)

@@ -10,6 +10,7 @@ package input
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -81,12 +82,7 @@ func Check(s string) error {
 func WithoutMark(s string) string { return strings.TrimLeft(s, byteOrderMark) }
 
 func hasPrefix(data []byte, prefixes ...string) bool {
-	for _, p := range prefixes {
-		if len(data) >= len(p) && string(data[:len(p)]) == p {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(prefixes, func(p string) bool { return bytes.HasPrefix(data, []byte(p)) })
 }
 
 // Escape writes the bytes of s that are not UTF-8 as \xNN. It is for what is only recorded and cannot be refused, such as

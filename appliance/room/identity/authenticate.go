@@ -2,6 +2,7 @@ package identity
 
 import (
 	"context"
+	"maps"
 	"strings"
 	"sync"
 	"time"
@@ -179,11 +180,7 @@ func (c *keyCache) put(hash string, a room.Agent, version uint64) {
 // evict makes room: first what is over, else any.
 func (c *keyCache) evict() {
 	now := c.clock.Elapsed()
-	for h, e := range c.byHash {
-		if now >= e.until {
-			delete(c.byHash, h)
-		}
-	}
+	maps.DeleteFunc(c.byHash, func(_ string, e cached) bool { return now >= e.until })
 	for h := range c.byHash {
 		if len(c.byHash) < maxCache {
 			return
@@ -197,11 +194,7 @@ func (c *keyCache) drop(agentNo int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.version++
-	for h, e := range c.byHash {
-		if e.agent.No == agentNo {
-			delete(c.byHash, h)
-		}
-	}
+	maps.DeleteFunc(c.byHash, func(_ string, e cached) bool { return e.agent.No == agentNo })
 }
 
 // clear forgets every agent.

@@ -1,6 +1,7 @@
 package timeline
 
 import (
+	"maps"
 	"sync"
 	"time"
 
@@ -50,11 +51,7 @@ func (f *runFailures) put(o *order, failure Failure) {
 func (f *runFailures) forget(it room.Item) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for id, failure := range f.byRoom[it.RoomNo] {
-		if it.At.Sub(failure.At) <= maxAhead {
-			delete(f.byRoom[it.RoomNo], id)
-		}
-	}
+	maps.DeleteFunc(f.byRoom[it.RoomNo], func(_ uuid.UUID, failure Failure) bool { return it.At.Sub(failure.At) <= maxAhead })
 }
 
 // LastFailure returns the agent's last failed run in a room since the server started. The caller checks permissions.

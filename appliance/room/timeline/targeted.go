@@ -2,6 +2,7 @@ package timeline
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"signalbox/appliance/kit/fault"
@@ -133,12 +134,7 @@ func named(cast *room.Cast, name string) *room.Member {
 }
 
 func containsFold(list []string, s string) bool {
-	for _, e := range list {
-		if strings.EqualFold(e, s) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(list, func(e string) bool { return strings.EqualFold(e, s) })
 }
 
 func participants(cast *room.Cast, people []string) string {

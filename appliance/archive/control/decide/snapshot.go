@@ -1,6 +1,8 @@
 package decide
 
 import (
+	"slices"
+
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
 
@@ -240,12 +242,7 @@ func (v *snapshotCheck) finish(p *Participant, fresh int) string {
 }
 
 func (v *snapshotCheck) completedAnew(step pb.JobStep) bool {
-	for _, m := range v.out.Events {
-		if m.GetKind() == stepCompleted && m.GetStep() == step {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(v.out.Events, func(m *pb.JobEvent) bool { return m.GetKind() == stepCompleted && m.GetStep() == step })
 }
 
 // SnapshotFailed is what follows a snapshot that is not valid (archive 4.4): MANUAL if the cursor or an event is committed, else a
