@@ -197,11 +197,7 @@ func (p Principal) manages(k APIKey, write bool) bool {
 
 // HasNoAPIKey reports whether the database never had a key: then the appliance starts for the first time.
 func (d *Directory) HasNoAPIKey(ctx context.Context) (bool, error) {
-	var any bool
-	err := d.st.View(ctx, func(tx store.Reader) (err error) {
-		any, err = anyAPIKey(tx)
-		return err
-	})
+	any, err := store.Get(ctx, d.st, anyAPIKey)
 	return !any && err == nil, err
 }
 

@@ -86,11 +86,7 @@ func (l *Log) Verify(ctx context.Context, st store.Lane) (Report, error) {
 // CheckEnd looks at the last row only: the cheap question whether this database was written under a secret that we have.
 // nil when the end holds, also when there is no row.
 func (l *Log) CheckEnd(ctx context.Context, st store.Lane) (broken *Broken, err error) {
-	err = st.View(ctx, func(tx store.Reader) (err error) {
-		broken, err = l.CheckEndIn(tx)
-		return err
-	})
-	return broken, err
+	return store.Get(ctx, st, l.CheckEndIn)
 }
 
 // CheckEndIn is CheckEnd within the caller's snapshot.

@@ -153,11 +153,7 @@ func (s *Service) Prune(ctx context.Context, before time.Time) (n int, err error
 
 // Waiting counts the messages that wait, of all projects.
 func (s *Service) Waiting(ctx context.Context) (n int64, err error) {
-	err = s.st.View(ctx, func(tx store.Reader) (err error) {
-		n, err = pendingCount(tx)
-		return err
-	})
-	return n, err
+	return store.Get(ctx, s.st, pendingCount)
 }
 
 // resume ends all pauses of a channel that may work again, and repeats what it has missed.

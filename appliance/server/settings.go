@@ -92,11 +92,7 @@ func (p *settings) saveSettings(ctx context.Context) (int, error) {
 		return 0, nil
 	}
 	delete(k.Data, datadir.AdminKeyFile) // operators are told to delete it
-	var former *recovery.Kit
-	err := p.db.View(ctx, func(tx store.Reader) (err error) {
-		former, err = k.Stored(tx)
-		return err
-	})
+	former, err := store.Get(ctx, p.db, k.Stored)
 	if err == nil && former != nil && former.Epoch != k.Epoch {
 		err = p.compareWithRestored(former)
 	}

@@ -37,11 +37,7 @@ func (s *Service) MaySetUpFactor(ctx context.Context, v Visitor) (open bool, err
 	if s.UsesPassword(v.Person) {
 		return false, nil
 	}
-	err = s.p.Store.View(ctx, func(tx store.Reader) (err error) {
-		open, err = factorSetupIsOpen(tx, v.Session.identityNo)
-		return err
-	})
-	return open, err
+	return store.Get(ctx, s.p.Store, func(tx store.Reader) (bool, error) { return factorSetupIsOpen(tx, v.Session.identityNo) })
 }
 
 func (s *Service) resetFactor(ctx context.Context, tx *store.Tx, by string, p room.Person) error {

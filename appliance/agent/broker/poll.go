@@ -89,11 +89,7 @@ func (s *Service) pollAll(ctx context.Context, readers map[readerKey]Reader) (ne
 }
 
 func (s *Service) poll(ctx context.Context, reader Reader, b *Broker) error {
-	var names []string
-	err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		names, err = queueNames(tx, b.ProjectNo, b.Engine)
-		return err
-	})
+	names, err := store.Get(ctx, s.o.Store, func(tx store.Reader) ([]string, error) { return queueNames(tx, b.ProjectNo, b.Engine) })
 	if err != nil {
 		return err
 	}

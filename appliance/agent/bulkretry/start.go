@@ -357,11 +357,8 @@ func (s *Service) remove(ctx context.Context, no int64) error {
 // Recover removes, at start, what a run that was killed had begun to write. It is called before anything is served.
 func (s *Service) Recover(ctx context.Context) (n int, err error) {
 	for {
-		var staged []int64
-		if err := s.st.View(ctx, func(tx store.Reader) (err error) {
-			staged, err = bulkRetriesStaged(tx, readSlice)
-			return err
-		}); err != nil || len(staged) == 0 {
+		staged, err := store.Get(ctx, s.st, func(tx store.Reader) ([]int64, error) { return bulkRetriesStaged(tx, readSlice) })
+		if err != nil || len(staged) == 0 {
 			return n, err
 		}
 		for _, no := range staged {

@@ -40,11 +40,9 @@ func (c *Commands) Resolve(ctx context.Context, projectNo int64, prefix string) 
 	if !ok {
 		return nil, nil
 	}
-	err = c.st.View(ctx, func(tx store.Reader) error {
-		ids, err = commandsWithPrefix(tx, projectNo, from, to, access.MaxResolved)
-		return err
+	return store.Get(ctx, c.st, func(tx store.Reader) ([]uuid.UUID, error) {
+		return commandsWithPrefix(tx, projectNo, from, to, access.MaxResolved)
 	})
-	return ids, err
 }
 
 // Deliveries returns the delivery ledger of a command, oldest first.

@@ -37,11 +37,7 @@ func (c *Commands) Rescue(ctx context.Context) (n int, err error) {
 // WakePending wakes the sessions of every agent that has a pending command, and returns how many agents that were. It is
 // the slow look for a wake-up that got lost: delivery itself is woken by the commit.
 func (c *Commands) WakePending(ctx context.Context) (n int, err error) {
-	var agents []int64
-	err = c.st.View(ctx, func(tx store.Reader) error {
-		agents, err = agentsWithPending(tx, c.woken.Load(), maxWoken)
-		return err
-	})
+	agents, err := store.Get(ctx, c.st, func(tx store.Reader) ([]int64, error) { return agentsWithPending(tx, c.woken.Load(), maxWoken) })
 	next := int64(0) // from the beginning again
 	if len(agents) == maxWoken {
 		next = agents[maxWoken-1]

@@ -102,11 +102,9 @@ func (s *Service) Resolve(ctx context.Context, projectNo int64, prefix string) (
 	if !ok {
 		return nil, nil
 	}
-	err = s.st.View(ctx, func(tx store.Reader) (err error) {
-		ids, err = failureGroupIDs(tx, projectNo, from, to, maxResolved)
-		return err
+	return store.Get(ctx, s.st, func(tx store.Reader) ([]uuid.UUID, error) {
+		return failureGroupIDs(tx, projectNo, from, to, maxResolved)
 	})
-	return ids, err
 }
 
 // SetState sets what people think of a group, with an audit row, and returns the group. A group that has the state already

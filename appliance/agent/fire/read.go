@@ -83,18 +83,12 @@ func (f *Fires) Resolve(ctx context.Context, projectNo int64, prefix string) (id
 	if !ok {
 		return nil, nil
 	}
-	err = f.st.View(ctx, func(tx store.Reader) error {
-		ids, err = firesWithPrefix(tx, projectNo, from, to, maxResolved)
-		return err
+	return store.Get(ctx, f.st, func(tx store.Reader) ([]uuid.UUID, error) {
+		return firesWithPrefix(tx, projectNo, from, to, maxResolved)
 	})
-	return ids, err
 }
 
 // Waiting returns how many fires are buffered, over all projects.
 func (f *Fires) Waiting(ctx context.Context) (n int, err error) {
-	err = f.st.View(ctx, func(tx store.Reader) error {
-		n, err = pendingCount(tx)
-		return err
-	})
-	return n, err
+	return store.Get(ctx, f.st, pendingCount)
 }

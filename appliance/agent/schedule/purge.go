@@ -44,11 +44,8 @@ const retryPurge = 10 * time.Second
 // when ctx ends; what is left then is the next call's.
 func (s *Schedules) Purge(ctx context.Context) (n int, err error) {
 	for {
-		var nos []int64
-		if err := s.st.View(ctx, func(tx store.Reader) (err error) {
-			nos, err = schedulesDeleted(tx, purgeMost)
-			return err
-		}); err != nil || len(nos) == 0 {
+		nos, err := store.Get(ctx, s.st, func(tx store.Reader) ([]int64, error) { return schedulesDeleted(tx, purgeMost) })
+		if err != nil || len(nos) == 0 {
 			return n, err
 		}
 		for _, no := range nos {

@@ -97,11 +97,7 @@ func Each[T any](ctx context.Context, lane store.Lane, op string, limit int, fin
 
 // IfDue is one write, unless a snapshot shows that there is nothing to do.
 func IfDue(ctx context.Context, lane store.Lane, op string, isDue func(store.Reader) (bool, error), write func(*store.Tx) (int, error)) (n int, err error) {
-	var due bool
-	err = lane.View(ctx, func(tx store.Reader) (err error) {
-		due, err = isDue(tx)
-		return err
-	})
+	due, err := store.Get(ctx, lane, isDue)
 	if err != nil || !due {
 		return 0, err
 	}

@@ -356,11 +356,7 @@ func (d *Directory) Members(ctx context.Context, id uuid.UUID) (agents []room.Me
 
 // IsMember reports whether the agent is a member of the room.
 func (d *Directory) IsMember(ctx context.Context, roomNo, agentNo int64) (in bool, err error) {
-	err = d.st.View(ctx, func(tx store.Reader) error {
-		in, err = agentIn(tx, roomNo, agentNo)
-		return err
-	})
-	return in, err
+	return store.Get(ctx, d.st, func(tx store.Reader) (bool, error) { return agentIn(tx, roomNo, agentNo) })
 }
 
 func memberNames(members []room.Member) []string {

@@ -221,15 +221,13 @@ func personFor(tx store.Reader, by room.Actor, id, personID uuid.UUID) (r room.R
 // Manages reports whether the actor decides about the people in the room (canManage of I): its owner, a manager of it, an
 // admin.
 func (d *Directory) Manages(ctx context.Context, by room.Actor, id uuid.UUID) (ok bool, err error) {
-	err = d.st.View(ctx, func(tx store.Reader) error {
+	return store.Get(ctx, d.st, func(tx store.Reader) (bool, error) {
 		r, err := roomFor(tx, id)
 		if err != nil {
-			return err
+			return false, err
 		}
-		ok, err = MayManage(tx, by, r)
-		return err
+		return MayManage(tx, by, r)
 	})
-	return ok, err
 }
 
 // PersonIn reports whether the person is in the room.

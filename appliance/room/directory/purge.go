@@ -13,11 +13,7 @@ const purgeSlice = 300
 // rows go are the media sweep's to remove. It stops between slices when ctx ends.
 func (d *Directory) PurgeDeleted(ctx context.Context) (removed int, err error) {
 	for {
-		var rooms []int64
-		err := d.upkeep.View(ctx, func(tx store.Reader) (err error) {
-			rooms, err = selectDeleted(tx, 1)
-			return err
-		})
+		rooms, err := store.Get(ctx, d.upkeep, func(tx store.Reader) ([]int64, error) { return selectDeleted(tx, 1) })
 		if err != nil || len(rooms) == 0 {
 			return removed, err
 		}

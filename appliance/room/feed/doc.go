@@ -138,11 +138,7 @@ func (f *Feed) CountMissed(ctx context.Context, agentNo, roomNo, base, through i
 
 // LastUnaddressed is the agent's number for the room's last unaddressed message before an item; 0 if none is kept.
 func (f *Feed) LastUnaddressed(ctx context.Context, agentNo, roomNo, beforeItemNo int64) (sequence int64, err error) {
-	err = f.store.View(ctx, func(tx store.Reader) error {
-		sequence, err = selectLastUnaddressed(tx, agentNo, roomNo, beforeItemNo)
-		return err
-	})
-	return sequence, err
+	return store.Get(ctx, f.store, func(tx store.Reader) (int64, error) { return selectLastUnaddressed(tx, agentNo, roomNo, beforeItemNo) })
 }
 
 // Queued is the event of one item as it waits for an agent.

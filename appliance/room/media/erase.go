@@ -70,11 +70,7 @@ func release(tx *store.Tx, it room.Item, files []room.Attachment) (unused [][32]
 func (m *Media) Erase(ctx context.Context, digest [32]byte) error {
 	m.placing.Lock()
 	defer m.placing.Unlock()
-	var has bool
-	err := m.st.View(ctx, func(tx store.Reader) (err error) {
-		has, err = hasContent(tx, digest)
-		return err
-	})
+	has, err := store.Get(ctx, m.st, func(tx store.Reader) (bool, error) { return hasContent(tx, digest) })
 	if err != nil || has {
 		return err
 	}

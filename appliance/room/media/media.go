@@ -182,11 +182,7 @@ func readerRoom(tx store.Reader, by room.Actor, roomID uuid.UUID) (int64, error)
 
 // Member is the number of the room when the actor is in it; NotFound for a room it cannot see, else Forbidden.
 func (m *Media) Member(ctx context.Context, by room.Actor, roomID uuid.UUID) (no int64, err error) {
-	err = m.st.View(ctx, func(tx store.Reader) error {
-		no, err = readerRoom(tx, by, roomID)
-		return err
-	})
-	return no, err
+	return store.Get(ctx, m.st, func(tx store.Reader) (int64, error) { return readerRoom(tx, by, roomID) })
 }
 
 // File is an open file with what is known of it. The caller closes it.

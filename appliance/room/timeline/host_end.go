@@ -82,11 +82,7 @@ const hostUnknown HostState = -1
 // SweepHosts ends the orders that no MCP host will get or finish, and marks those whose host is silent. It returns how many it has
 // changed. stateOf is also called in transactions.
 func (t *Timeline) SweepHosts(ctx context.Context, stateOf func(Host) HostState) (changed int, err error) {
-	var agents []int64
-	err = t.store.View(ctx, func(tx store.Reader) (err error) {
-		agents, err = selectHostedAgents(tx)
-		return err
-	})
+	agents, err := store.Get(ctx, t.store, selectHostedAgents)
 	for i := 0; i < len(agents) && err == nil; i++ {
 		var n int
 		n, err = t.sweepAgent(ctx, agents[i], stateOf)

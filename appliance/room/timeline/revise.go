@@ -140,9 +140,5 @@ func (t *Timeline) deleteAnswers(tx *store.Tx, command room.Item) error {
 
 // RunnersGiven lists the agents whose runners were started for the item, or with it as context.
 func (t *Timeline) RunnersGiven(ctx context.Context, it room.Item) (agents []int64, err error) {
-	err = t.store.View(ctx, func(tx store.Reader) error {
-		agents, err = selectRunnersGiven(tx, it)
-		return err
-	})
-	return agents, err
+	return store.Get(ctx, t.store, func(tx store.Reader) ([]int64, error) { return selectRunnersGiven(tx, it) })
 }

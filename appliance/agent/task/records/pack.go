@@ -30,11 +30,7 @@ type window struct {
 // PackEvents moves the routine events among the next rows of the log into compressed blocks, once there are enough for a block and
 // they have settled. No read can tell the difference. Compressing happens beside the writer.
 func (r *Service) PackEvents(ctx context.Context) (moved int, more bool, err error) {
-	var w *window
-	err = r.st.View(ctx, func(tx store.Reader) (err error) {
-		w, err = settledWindow(tx, r.clock.Now())
-		return err
-	})
+	w, err := store.Get(ctx, r.st, func(tx store.Reader) (*window, error) { return settledWindow(tx, r.clock.Now()) })
 	if err != nil || w == nil {
 		return 0, false, err
 	}

@@ -191,11 +191,7 @@ func (r *Service) SweepWorkers(ctx context.Context) (n int, err error) {
 
 // DropDoneMessages deletes the messages of the tasks whose retry has succeeded, and returns how many.
 func (r *Service) DropDoneMessages(ctx context.Context) (int, error) {
-	var done []int64
-	err := r.st.View(ctx, func(tx store.Reader) (err error) {
-		done, err = retry.SelectDoneMessages(tx)
-		return err
-	})
+	done, err := store.Get(ctx, r.st, retry.SelectDoneMessages)
 	for part := range slices.Chunk(done, 200) {
 		if err == nil {
 			err = r.st.Update(ctx, "delete messages", func(tx *store.Tx) error { return retry.DropDoneMessages(tx, part) })

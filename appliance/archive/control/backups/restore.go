@@ -179,11 +179,7 @@ func (s *Service) save(ctx context.Context, tx *store.Tx, r *Restore) error {
 
 // Restore reads one by its ID, or by the start of that.
 func (s *Service) Restore(ctx context.Context, ref string) (r *Restore, err error) {
-	err = s.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		r, err = findRestore(tx, ref)
-		return err
-	})
-	return r, err
+	return store.Get(ctx, s.o.Store, func(tx store.Reader) (*Restore, error) { return findRestore(tx, ref) })
 }
 
 func findRestore(tx store.Reader, ref string) (*Restore, error) {

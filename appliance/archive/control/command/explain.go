@@ -52,11 +52,7 @@ const maxFound = 10
 
 // Find returns the ids of commands in [low, high], at most 10, ascending.
 func (q *Queue) Find(ctx context.Context, low, high uuid.UUID) (ids []uuid.UUID, err error) {
-	err = q.store.View(ctx, func(tx store.Reader) error {
-		ids, err = commandsBetween(tx, low, high, maxFound)
-		return err
-	})
-	return ids, err
+	return store.Get(ctx, q.store, func(tx store.Reader) ([]uuid.UUID, error) { return commandsBetween(tx, low, high, maxFound) })
 }
 
 func (q *Queue) explain(tx store.Reader, row Row) (e Explanation, err error) {

@@ -260,9 +260,5 @@ func (c *Content) judgeAbsent() {
 
 // CountAlerts counts the absent copies with an open alert of the kind.
 func (s *Service) CountAlerts(ctx context.Context, alert Alert) (n int, err error) {
-	err = s.store.View(ctx, func(tx store.Reader) (err error) {
-		n, err = countAlerts(tx, alert)
-		return err
-	})
-	return n, err
+	return store.Get(ctx, s.store, func(tx store.Reader) (int, error) { return countAlerts(tx, alert) })
 }

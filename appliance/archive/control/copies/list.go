@@ -224,9 +224,5 @@ func (s *Service) Rotten(ctx context.Context) (list []*Content, err error) {
 
 // CountRotten counts the copies with rotten files.
 func (s *Service) CountRotten(ctx context.Context) (n int, err error) {
-	err = s.store.View(ctx, func(tx store.Reader) (err error) {
-		n, err = countRotten(tx)
-		return err
-	})
-	return n, err
+	return store.Get(ctx, s.store, countRotten)
 }

@@ -32,11 +32,7 @@ func (s *Service) NeedsTrash(ctx context.Context, jobNo int64) (user *TrashUser,
 			return nil, err
 		}
 	}
-	err = s.store.View(ctx, func(tx store.Reader) (err error) {
-		user, err = lostToEviction(tx, jobNo)
-		return err
-	})
-	return user, err
+	return store.Get(ctx, s.store, func(tx store.Reader) (*TrashUser, error) { return lostToEviction(tx, jobNo) })
 }
 
 // loadEviction is loadNearbyEvictions for one job.

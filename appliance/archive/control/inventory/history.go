@@ -38,10 +38,8 @@ func (i *Inventory) StorageHistory(ctx context.Context, daemon uuid.UUID, days i
 // AskForStorage asks the daemons whose roots were last reported half a day ago, so that the history has the days without jobs
 // too. It returns how many were asked.
 func (i *Inventory) AskForStorage(ctx context.Context) (asked int, err error) {
-	var due []uuid.UUID
-	err = i.store.View(ctx, func(tx store.Reader) (err error) {
-		due, err = selectStorageDue(tx, i.o.Clock.Now().Add(-oneDay/2))
-		return err
+	due, err := store.Get(ctx, i.store, func(tx store.Reader) ([]uuid.UUID, error) {
+		return selectStorageDue(tx, i.o.Clock.Now().Add(-oneDay/2))
 	})
 	for _, daemon := range due {
 		switch _, _, err := i.Query(ctx, daemon, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_STORAGE},
