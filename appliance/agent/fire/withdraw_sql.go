@@ -1,6 +1,8 @@
 package fire
 
 import (
+	"time"
+
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/store"
@@ -16,6 +18,12 @@ func dropBuffered(tx *store.Tx, scheduleNo int64, why Trouble) (int64, error) {
 	n := res.RowsAffected()
 	err = tx.Do(`DELETE FROM pending_fires WHERE schedule_no = ?`, scheduleNo)
 	return n, err
+}
+
+// TakeBack implements schedule.Starter.
+func (*Fires) TakeBack(tx *store.Tx, scheduleNo int64, after time.Time) ([]time.Time, error) {
+	return store.Column[time.Time](tx, `DELETE FROM fires WHERE command_no IS NULL AND slot_at > ?2
+		AND fire_no IN (SELECT fire_no FROM pending_fires WHERE schedule_no = ?1) RETURNING slot_at`, scheduleNo, after)
 }
 
 // unacknowledgedCommands starts from the open commands, which are few beside a schedule's history.

@@ -39,6 +39,33 @@ func (s *Schedule) recordFired(p plan) error {
 	return err
 }
 
+// forgetFired frees the slots from the first to the last of these. One between them that was sent still has its fire.
+func (s *Schedule) forgetFired(slots []time.Time) error {
+	if len(slots) == 0 {
+		return nil
+	}
+	ranges, err := s.firedRanges()
+	if err != nil {
+		return err
+	}
+	first, last := slices.MinFunc(slots, time.Time.Compare).UnixMicro(), slices.MaxFunc(slots, time.Time.Compare).UnixMicro()
+	var left firedRanges
+	for _, r := range ranges {
+		if r[0] < first {
+			left = append(left, [2]int64{r[0], min(r[1], first-1)})
+		}
+		if r[1] > last {
+			left = append(left, [2]int64{max(r[0], last+1), r[1]})
+		}
+	}
+	if s.TotalRuns -= int64(len(slots)); s.TotalRuns == 0 {
+		s.LastRunAt = nil
+	}
+	text, err := json.Marshal(left)
+	s.fired = string(text)
+	return err
+}
+
 func (f firedRanges) find(slot int64) int {
 	return slices.IndexFunc(f, func(r [2]int64) bool { return r[0] <= slot && slot <= r[1] })
 }

@@ -188,6 +188,8 @@ func (l *ledger) StartFire(tx *store.Tx, f schedule.NewFire) (schedule.Fired, er
 	return schedule.Fired{FireID: f.FireID, Repeated: res.RowsAffected() == 0}, err
 }
 
+func (*ledger) TakeBack(*store.Tx, int64, time.Time) ([]time.Time, error) { return nil, nil }
+
 func (*ledger) DropBuffered(*store.Tx, int64) error { return nil }
 
 func (*ledger) OpenRuns(store.Reader, int64) (open schedule.OpenRuns, _ error) { return open, nil }

@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync/atomic"
@@ -207,7 +208,8 @@ func (s *Scheduler) nextTime(ctx context.Context) (next time.Time, err error) {
 }
 
 // rewind lets schedules that were decided ahead of the clock begin again now: the clock was wrong then, and nothing of them
-// is held up until it comes there again. Slots that were fired are not fired twice: see firedRanges.
+// is held up until it comes there again. Runs that still wait for an agent are made again at their time, and
+// no other slot is fired twice: see firedRanges.
 func (s *Scheduler) rewind(ctx context.Context) error {
 	for after := int64(0); ; {
 		var found []Schedule
@@ -223,6 +225,10 @@ func (s *Scheduler) rewind(ctx context.Context) error {
 				return err
 			}
 			for _, row := range found {
+				early, err := s.starter.TakeBack(tx, row.No, tx.Now().Add(s.opts.Grace))
+				if err := cmp.Or(err, row.forgetFired(early)); err != nil {
+					return err
+				}
 				t, err := row.unfiredSlots()
 				if err != nil {
 					continue // the decision on its next slot will say so

@@ -47,6 +47,8 @@ type Starter interface {
 	TriggeredAs(tx *store.Tx, scheduleNo int64, fireID uuid.UUID) (*Fired, error)
 	// DropBuffered ends the fires that wait for an agent, of a schedule that a user has disabled.
 	DropBuffered(tx *store.Tx, scheduleNo int64) error
+	// TakeBack deletes the fires of slots after the time that were never sent, and returns those slots.
+	TakeBack(tx *store.Tx, scheduleNo int64, after time.Time) ([]time.Time, error)
 	// OpenRuns counts the schedule's fires that may still run.
 	OpenRuns(tx store.Reader, scheduleNo int64) (OpenRuns, error)
 	// FollowUpdate keeps the runs that no agent has received from going out at a one-time schedule's old time, or with a task or
