@@ -113,6 +113,9 @@ func (d Directory) String() string { return d.Machine + ":" + d.Path }
 // DaemonsDir is the directory in a user's home that holds the files of joined daemons. A backup leaves it out: it has their token.
 const DaemonsDir = "signalbox-daemon"
 
+// PrivateMark is a file in the server's data directory. A backup takes from a directory that has it only the entry that the file names.
+const PrivateMark = ".signalbox-private"
+
 // BackedUpDirectory is the directory of a backup that a daemon serves as a root. ok is false for any other root.
 func BackedUpDirectory(daemon, root, rootPath string) (d Directory, ok bool) {
 	d = Directory{MachineOf(daemon), rootPath}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strings"
 
 	"github.com/google/uuid"
 	"github.com/rs/zerolog"
@@ -22,7 +23,10 @@ import (
 	"signalbox/appliance/archive/control/preflight"
 	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/archive/control/route"
+	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/condition"
+	"signalbox/appliance/kit/fsync"
+	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/ops/datadir"
 	"signalbox/appliance/refusal"
@@ -34,6 +38,22 @@ import (
 
 // DaemonTokenFile holds the token of daemons in the data directory, when none is configured.
 const DaemonTokenFile = "daemon.token"
+
+// markPrivate keeps the data directory out of folder backups, before it has a secret. The server's own backups are made to be copied.
+// A failure does not stop the start, which must succeed on a full disk.
+func (b *base) markPrivate() {
+	dir, _ := filepath.Abs(b.cfg.DataDir)
+	backups, _ := filepath.Abs(b.cfg.BackupDir())
+	below, _ := filepath.Rel(dir, backups)
+	except, _, _ := strings.Cut(below, "/") // ".." and "." name no entry
+	file := filepath.Join(dir, archive.PrivateMark)
+	if was, err := input.ReadBytes(file, pathrule.MaxComponent); err == nil && string(was) == except {
+		return
+	}
+	if err := fsync.Replace(file, []byte(except)); err != nil {
+		b.log.Warn().Err(err).Msg("the data directory is not marked as private, so a folder backup may copy its secrets")
+	}
+}
 
 // archiveControl is the plane of archive daemons. Its services are nil when it is turned off.
 type archiveControl struct {

@@ -137,6 +137,7 @@ func (b *base) openData(ctx context.Context, o Options, onFatal func(error), mig
 		if err := datadir.Prepare(b.cfg.DataDir, b.log); err != nil {
 			return err
 		}
+		b.markPrivate()
 	}
 	if err := refuseUnfinishedRecovery(b.cfg.DataDir); err != nil {
 		return err

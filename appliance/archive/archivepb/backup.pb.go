@@ -116,6 +116,8 @@ const (
 	BackupProblemKind_BACKUP_PROBLEM_KIND_CORRUPT_AT_SOURCE BackupProblemKind = 13
 	// A symbolic link at the top that leads out of the directory.
 	BackupProblemKind_BACKUP_PROBLEM_KIND_OUTWARD_LINK BackupProblemKind = 14
+	// A directory with the secrets of a server or of daemons, which are left out.
+	BackupProblemKind_BACKUP_PROBLEM_KIND_PRIVATE BackupProblemKind = 15
 )
 
 // Enum value maps for BackupProblemKind.
@@ -136,6 +138,7 @@ var (
 		12: "BACKUP_PROBLEM_KIND_CORRUPT",
 		13: "BACKUP_PROBLEM_KIND_CORRUPT_AT_SOURCE",
 		14: "BACKUP_PROBLEM_KIND_OUTWARD_LINK",
+		15: "BACKUP_PROBLEM_KIND_PRIVATE",
 	}
 	BackupProblemKind_value = map[string]int32{
 		"BACKUP_PROBLEM_KIND_UNSPECIFIED":       0,
@@ -153,6 +156,7 @@ var (
 		"BACKUP_PROBLEM_KIND_CORRUPT":           12,
 		"BACKUP_PROBLEM_KIND_CORRUPT_AT_SOURCE": 13,
 		"BACKUP_PROBLEM_KIND_OUTWARD_LINK":      14,
+		"BACKUP_PROBLEM_KIND_PRIVATE":           15,
 	}
 )
 
@@ -3124,7 +3128,7 @@ const file_archive_control_v1_backup_proto_rawDesc = "" +
 	"\x10BACKUP_TOPIC_LOG\x10\x05\x12\x16\n" +
 	"\x12BACKUP_TOPIC_FILES\x10\x06\x12\x18\n" +
 	"\x14BACKUP_TOPIC_CHANGES\x10\a\x12\x17\n" +
-	"\x13BACKUP_TOPIC_SEARCH\x10\b*\xac\x04\n" +
+	"\x13BACKUP_TOPIC_SEARCH\x10\b*\xcd\x04\n" +
 	"\x11BackupProblemKind\x12#\n" +
 	"\x1fBACKUP_PROBLEM_KIND_UNSPECIFIED\x10\x00\x12\"\n" +
 	"\x1eBACKUP_PROBLEM_KIND_UNREADABLE\x10\x01\x12\x1c\n" +
@@ -3141,7 +3145,8 @@ const file_archive_control_v1_backup_proto_rawDesc = "" +
 	"\x1dBACKUP_PROBLEM_KIND_SET_ASIDE\x10\v\x12\x1f\n" +
 	"\x1bBACKUP_PROBLEM_KIND_CORRUPT\x10\f\x12)\n" +
 	"%BACKUP_PROBLEM_KIND_CORRUPT_AT_SOURCE\x10\r\x12$\n" +
-	" BACKUP_PROBLEM_KIND_OUTWARD_LINK\x10\x0e*\x8b\x01\n" +
+	" BACKUP_PROBLEM_KIND_OUTWARD_LINK\x10\x0e\x12\x1f\n" +
+	"\x1bBACKUP_PROBLEM_KIND_PRIVATE\x10\x0f*\x8b\x01\n" +
 	"\n" +
 	"FileChange\x12\x1b\n" +
 	"\x17FILE_CHANGE_UNSPECIFIED\x10\x00\x12\x15\n" +

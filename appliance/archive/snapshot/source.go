@@ -50,6 +50,8 @@ type State struct {
 	Corrupt Hash `json:"corrupt,omitzero"`
 	// Unread names what could not be read.
 	Unread []Problem `json:"unread,omitempty"`
+	// Private names the directories whose secrets the caller of the scan has left out.
+	Private []string `json:"private,omitempty"`
 	// Mounts identifies the mounts by their paths; "" is the one that the directory lies on.
 	Mounts map[string]string `json:"mounts,omitempty"`
 }

@@ -207,7 +207,7 @@ func (s *session) conclude(r *Result, next *Snapshot, before view, actual Hash) 
 
 func sameState(a, b *Snapshot) bool {
 	samePath := func(a, b Problem) bool { return a.Path == b.Path }
-	return a.Attrs == b.Attrs && slices.Equal(a.trees(), b.trees()) && a.Pinned == b.Pinned && a.Upstream == b.Upstream &&
+	return a.Attrs == b.Attrs && slices.Equal(a.trees(), b.trees()) && a.Pinned == b.Pinned && a.Upstream == b.Upstream && slices.Equal(a.Private, b.Private) &&
 		maps.Equal(a.Mounts, b.Mounts) && a.UnreadCount == b.UnreadCount && slices.EqualFunc(a.Unread, b.Unread, samePath)
 }
 

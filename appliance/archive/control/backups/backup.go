@@ -197,6 +197,7 @@ const (
 	setAside        = pb.BackupProblemKind_BACKUP_PROBLEM_KIND_SET_ASIDE
 	corrupt         = pb.BackupProblemKind_BACKUP_PROBLEM_KIND_CORRUPT
 	outwardLink     = pb.BackupProblemKind_BACKUP_PROBLEM_KIND_OUTWARD_LINK
+	private         = pb.BackupProblemKind_BACKUP_PROBLEM_KIND_PRIVATE
 	corruptAtSource = pb.BackupProblemKind_BACKUP_PROBLEM_KIND_CORRUPT_AT_SOURCE
 )
 

@@ -271,6 +271,11 @@ func (j *judge) unread() {
 	} else if p.Count > 0 {
 		j.add("", "", "", "%s is a symbolic link, and what it leads to is not backed up", p)
 	}
+	if p := j.Problems[private]; slices.Contains(p.First, "") {
+		j.add(AtRisk, Blocked, "", "the directory has Signalbox's secrets, so all but the server's backups is left out; add only those, and keep other files elsewhere")
+	} else if p.Count > 0 {
+		j.add("", "", "", "%s has Signalbox's secrets, and is left out but for any backups of the server", p)
+	}
 	if p := j.Problems[busy]; p.Count > 0 && j.now.Sub(j.BehindSince) > day {
 		j.add(AtRisk, Blocked, "", "%s keeps changing, and has no current copy; back up a dump of it, and ignore the file", p)
 	}

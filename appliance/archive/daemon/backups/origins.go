@@ -153,6 +153,7 @@ func (c *call) scan(q *pb.ScanSource) error {
 	if err != nil {
 		return err
 	}
+	scan.Private = sc.private
 	return c.serve(q.GetRouteId(), scan, statePage{State: scan.State})
 }
 

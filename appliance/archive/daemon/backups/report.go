@@ -64,6 +64,9 @@ func (c *call) reportOf(r *snapshot.Result, err error) (*pb.BackupReport, error)
 	for _, path := range r.SetAside {
 		all.add(pb.BackupProblemKind_BACKUP_PROBLEM_KIND_SET_ASIDE, path, "")
 	}
+	for _, path := range r.Snapshot.Private {
+		all.add(pb.BackupProblemKind_BACKUP_PROBLEM_KIND_PRIVATE, path, "")
+	}
 	if r.HistoryDamage != nil {
 		all.add(pb.BackupProblemKind_BACKUP_PROBLEM_KIND_VERSION_LOST, "", r.HistoryDamage.Error())
 	}

@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/folder"
+	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/archive/snapshot"
 )
 
@@ -21,6 +22,14 @@ type scope struct {
 	ignoresFromTop  bool
 	others          map[string]bool // the paths of torrents, and of replicated backups
 	source          *beneath.Root   // nil at a destination
+	private         []string        // the directories in which it has met secrets, sorted
+	mark            *mark           // of the directory that was asked about last, since a scan asks about all its entries in a row
+}
+
+// mark is what a directory's archive.PrivateMark says.
+type mark struct {
+	dir, except string
+	exists      bool
 }
 
 // parseScope needs no look at the root.
@@ -95,7 +104,7 @@ func (s *scope) isOutside(name string, isDir bool) bool {
 
 // hasToken reports the daemons' directory of a user whose home is backed up. A folder that only has its name is the user's own.
 func (s *scope) hasToken(dir string) (found bool) {
-	if s.source == nil || path.Base(dir) != archive.DaemonsDir {
+	if path.Base(dir) != archive.DaemonsDir {
 		return false
 	}
 	_ = s.source.ReadDir(dir, func(e beneath.Entry) error { // the scan reports a directory that cannot be read
@@ -106,9 +115,39 @@ func (s *scope) hasToken(dir string) (found bool) {
 	return found
 }
 
-// ignores reports a path that a scan leaves out. No policy can select the daemons' token.
+// isMarked reports an entry that the mark of its directory leaves out.
+func (s *scope) isMarked(dir, entry string) bool {
+	if s.mark == nil || s.mark.dir != dir {
+		s.mark = &mark{dir: dir}
+		file := path.Join(dir, archive.PrivateMark)
+		if _, err := s.source.Lstat(file); err == nil {
+			except, _ := s.source.ReadFile(file, pathrule.MaxComponent) // in doubt all is left out
+			s.mark.exists, s.mark.except = true, pathrule.Spell(string(except))
+		}
+	}
+	return s.mark.exists && entry != s.mark.except
+}
+
+// isPrivate reports a path with Signalbox's own secrets, and notes its directory, so that the user is told.
+func (s *scope) isPrivate(name string, isDir bool) bool {
+	dir, entry := path.Split(name)
+	switch dir = strings.TrimSuffix(dir, "/"); {
+	case s.source == nil:
+		return false
+	case isDir && s.hasToken(name):
+		dir = name
+	case !s.isMarked(dir, entry):
+		return false
+	}
+	if i, isNoted := slices.BinarySearch(s.private, dir); !isNoted {
+		s.private = slices.Insert(s.private, i, dir)
+	}
+	return true
+}
+
+// ignores reports a path that a scan leaves out. No policy can select Signalbox's own secrets.
 func (s *scope) ignores(name string, isDir bool) bool {
-	if name == archive.DaemonsDir || isDir && s.hasToken(name) || s.others[name] || s.isOutside(name, isDir) {
+	if s.isPrivate(name, isDir) || name == archive.DaemonsDir || s.others[name] || s.isOutside(name, isDir) {
 		return true
 	}
 	if s.ignoresFromTop {
