@@ -5,6 +5,7 @@ package e2e
 import (
 	"fmt"
 	"regexp"
+	"strings"
 	"testing"
 
 	"signalbox/appliance/appliancetest/needs"
@@ -121,11 +122,26 @@ func TestABackupOfTheParentTakesOverAndLeavesOutTheToken(t *testing.T) {
 		t.Errorf("the backup has %s", found)
 	}
 	r.says("signalbox snapshots list ~/Home", "1 snapshot")
+	earlier := strings.TrimSuffix(printed(r.says("signalbox snapshots versions ~/Home/ana/Documents/cv.txt", "an earlier backup"), "--as-of "), " --into DIR")
+	refusal := r.says("signalbox versions restore ~/Home/ana/Documents/cv.txt --yes " + earlier)
+	if strings.Contains(refusal, "folders recover") {
+		t.Errorf("a recovery would overlap the new backup: %s", refusal)
+	}
+	r.says(strings.Replace(printed(refusal, "signalbox snapshots extract"), "--into DIR", "--into old", 1)+" && cat old/cv.txt", "first")
 	r.says("rm Home/ana/Documents/cv.txt; signalbox versions restore ~/Home/ana/Documents/cv.txt --yes --watch", "completed")
 	r.has("Home/ana/Documents/cv.txt", "second")
 	r.says("rm -r Home; signalbox folders run; signalbox folders recover --separate-disks --yes", "2 directories are back")
 	r.has("Home/ana/Documents/cv.txt", "second")
 	r.has("Home/ana/code/signalbox-daemon/src/main.go", "a folder of the user")
+}
+
+func TestARemovedBackupIsRecoveredAsARestoreSays(t *testing.T) {
+	needs.WholeSuite(t)
+	r := newPhotosRig(t)
+	r.says("signalbox folders remove Photos --yes && rm -r Photos", "no longer backed up")
+	recovery := printed(r.says("signalbox versions restore ~/Photos --yes"), "signalbox folders recover")
+	r.says(strings.Replace(recovery, "DESTINATION", r.usb, 1)+" --separate-disks --yes", "1 directory is back")
+	r.has("Photos/loose.jpg", "Photos/loose.jpg")
 }
 
 func TestVerifyFindsAnOverwrittenFileThatHasATwin(t *testing.T) {

@@ -22,6 +22,8 @@ type Located struct {
 	at response
 	// others are the remaining destinations that have the path.
 	others []response
+	// replaced are backups of an inner directory, from before this one took over.
+	replaced []response
 	File   *pb.SnapshotFile
 	// Directory names the top of the backup so that it fits no other.
 	Directory string
@@ -50,7 +52,7 @@ func (s *Service) Locate(ctx context.Context, typed string, holder uuid.UUID, as
 		return nil, errSeveral(typed, names)
 	}
 	at := best(copies[names[0]], !asOf.IsZero())
-	l := &Located{s: s, Directory: at.fullPath(""), Unasked: f.unasked}
+	l := &Located{s: s, Directory: at.fullPath(""), Unasked: f.unasked, replaced: f.replaced}
 	_, l.Ambiguity = choose(names[0], copies[names[0]], !asOf.IsZero())
 	l.others = slices.DeleteFunc(copies[names[0]], func(r response) bool { return r.place == at.place })
 	l.use(at)
@@ -88,6 +90,10 @@ func (l *Located) QueryAll(ctx context.Context, q *pb.BackupQuery) (most *pb.Bac
 		if slices.ContainsFunc(r.GetFiles(), isNew) {
 			warnings = append(warnings, fmt.Sprintf("%s has others; `--from %s` lists them", holders[i], human.ShellWord(holders[i])))
 		}
+	}
+	for _, r := range l.replaced {
+		warnings = append(warnings, fmt.Sprintf("an earlier backup of %s at %s is not listed; `signalbox snapshots extract %s --as-of %s --into DIR` gets its files, "+
+			"also as of an earlier time", r.fullPath(""), r.origin().Holder, human.ShellWord(r.fullPath(r.GetPath())), Moment(r.origin().AsOf)))
 	}
 	return most, warnings, nil
 }

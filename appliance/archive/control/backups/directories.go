@@ -65,7 +65,8 @@ func errBackedUp(ours, other archive.Directory, isSource bool) error {
 	case isSource && len(ours.Path) > len(other.Path):
 		next = "it needs no backup of its own"
 	case isSource:
-		next = "add the other directories one by one, or first run `signalbox folders remove " + human.ShellWord(other.String()) + "`"
+		next = "add the other directories one by one, or first run `signalbox folders remove " + human.ShellWord(other.String()) +
+			"`, after which its old versions can only be extracted"
 	}
 	return fault.New(fault.Conflict, "%s overlaps %s, which is already backed up; %s", ours, other, next)
 }

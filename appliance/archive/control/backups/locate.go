@@ -186,6 +186,8 @@ type found struct {
 	responses []response
 	// unasked says why some backups that may have it were not asked.
 	unasked []string
+	// replaced are the responses that byDirectory has passed over.
+	replaced []response
 }
 
 type response struct {
@@ -246,6 +248,8 @@ func (f *found) byDirectory() (names []string, copies map[string][]response) {
 		isReplaced := slices.ContainsFunc(all, func(outer response) bool { return r.isInside(outer.held) && byTime(outer, r) > 0 })
 		if name := r.fullPath(r.GetPath()); !isReplaced {
 			copies[name] = append(copies[name], r)
+		} else {
+			f.replaced = append(f.replaced, r)
 		}
 	}
 	return slices.Sorted(maps.Keys(copies)), copies

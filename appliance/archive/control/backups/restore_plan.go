@@ -140,7 +140,7 @@ func (r response) origin() Origin {
 
 func (s *Service) partOf(ctx context.Context, c *catalog, from response, q Request) (*Part, error) {
 	p := &Part{Name: from.fullPath(from.GetPath()), Path: from.GetPath(), Origin: from.origin(), Lacks: from.GetSnapshots()[0].GetUnread()}
-	to, err := s.homeOf(c, from.held, q.To)
+	to, err := s.homeOf(c, from, q.To)
 	if err != nil {
 		return nil, err
 	}
@@ -194,7 +194,7 @@ func widen(scope, other *pb.BackupScope) {
 }
 
 // homeOf is the daemon to restore to.
-func (s *Service) homeOf(c *catalog, h held, named uuid.UUID) (*batch.Machine, error) {
+func (s *Service) homeOf(c *catalog, h response, named uuid.UUID) (*batch.Machine, error) {
 	var home *batch.Machine
 	for _, m := range c.machines {
 		isSource := m.Name == h.source.GetDaemon() && (home == nil || s.isReady(m))
@@ -206,6 +206,12 @@ func (s *Service) homeOf(c *catalog, h held, named uuid.UUID) (*batch.Machine, e
 	switch {
 	case home == nil && named != uuid.Nil:
 		return nil, fault.New(fault.NotFound, "there is no daemon %s", named).At("to")
+	case home == nil && isDirectory && h.backup == nil:
+		next := "`signalbox snapshots extract " + human.ShellWord(h.fullPath(h.GetPath())) + " --as-of " + Moment(h.origin().AsOf) + " --into DIR` gets these files"
+		if !slices.ContainsFunc(c.backups, func(b *Backup) bool { return b.Policy.Directories != nil && b.Policy.Directories.From.Overlaps(d) }) {
+			next += ", and `" + d.RecoverCommand() + " --from DESTINATION` restores the directory and resumes its backup"
+		}
+		return nil, fault.New(fault.Conflict, "%s has no backup of its own any more, so nothing is restored in place; %s", d, next).At("to")
 	case home == nil && isDirectory:
 		return nil, fault.New(fault.Conflict, "no daemon serves %s; run `%s`, or name another daemon to restore to", d, d.RecoverCommand()).At("to")
 	case home == nil:
