@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/kit/input"
 )
 
 // Directory is a directory as its owner names it. The two ends of a backup are such. Each is a daemon of its own to the server, so that
@@ -54,6 +56,21 @@ func ThisMachine() string {
 	host, _ := os.Hostname()
 	first, _, _ := strings.Cut(host, ".")
 	return MachineName(first)
+}
+
+// MachineDigest identifies this installation of the operating system, and its clones.
+func MachineDigest() string { return digestOf("/etc/machine-id") }
+
+// BootDigest identifies the running kernel.
+func BootDigest() string { return digestOf("/proc/sys/kernel/random/boot_id") }
+
+// digestOf hides an identifier that is not to leave the machine; "" if there is none.
+func digestOf(file string) string {
+	b, err := input.ReadBytes(file, 256)
+	if b = bytes.TrimSpace(b); err != nil || len(b) < 32 {
+		return ""
+	}
+	return fmt.Sprintf("%x", sha256.Sum256(append([]byte("signalbox hardware "), b...)))
 }
 
 // slug joins the runs of ASCII letters and digits with dashes.
@@ -135,6 +152,15 @@ func (d Directory) IfDeleted() string {
 // IfMoved says how a backup follows a directory to another path.
 func (d Directory) IfMoved(to string) string {
 	return fmt.Sprintf("if it was renamed or moved, run `signalbox folders add %s:NEW --to %s --take-over`", d.Machine, human.ShellWord(to))
+}
+
+// IfStopped says how the daemons of the directory's machine start again. Naming any of its directories starts them all.
+func (d Directory) IfStopped(isDestination bool) string {
+	flag := "--folder "
+	if isDestination {
+		flag = "--destination "
+	}
+	return "if Signalbox has stopped on " + d.Machine + ", as after a restart without systemd, run there: signalbox daemon join " + flag + human.ShellWord(d.Path)
 }
 
 // AcceptCommand marks the directory as its daemon's again. It is run on its machine.

@@ -18,6 +18,7 @@ import (
 	"signalbox/appliance/archive/control/route"
 	"signalbox/appliance/condition"
 	"signalbox/appliance/notify"
+	"signalbox/store"
 )
 
 // Archive are the services of the archive plane.
@@ -38,6 +39,7 @@ type archiveFacts struct {
 	policies   []*policy.Policy
 	alerts     []registry.Alert // open, newest first
 	routes     []route.View
+	ownNames   []string // of the server's machine
 	shortfalls map[int64]map[string]policy.Shortfall
 }
 
@@ -56,13 +58,17 @@ func (v survey) readArchive() (*archiveFacts, error) {
 	// The alerts come first, or one that a heartbeat ends meanwhile would look dismissed beside the daemon's earlier state.
 	var daemons []registry.Daemon
 	var absentees map[int64]copies.Away
-	var errs [6]error
+	var errs [7]error
 	f.alerts, errs[0] = src.Daemons.Alerts(v.ctx, registry.AlertFilter{Limit: math.MaxInt32})
 	daemons, errs[1] = src.Daemons.Daemons(v.ctx)
 	f.policies, errs[2] = src.Policies.All(v.ctx)
 	absentees, errs[3] = src.Policies.Absentees(v.ctx)
 	f.routes, errs[4] = src.Routes.List(v.ctx, false)
 	f.shortfalls, errs[5] = src.Policies.Shortfalls(v.ctx)
+	errs[6] = v.src.Store.View(v.ctx, func(tx store.Reader) (err error) {
+		f.ownNames, err = src.Backups.OwnNames(tx)
+		return err
+	})
 	if err := cmp.Or(errs[:]...); err != nil {
 		return nil, err
 	}

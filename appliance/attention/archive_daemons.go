@@ -1,6 +1,7 @@
 package attention
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -51,7 +52,7 @@ func (d *daemonFacts) awayKey() string { return "away-" + d.ID.String() }
 // offlineDaemon keeps the case of a mere source from needs_attention rules, since desktops are off at night. It holds back its effects
 // until the backup is too old, its machine is seen running, or it has reported its own failure.
 func (v survey) offlineDaemon(d *daemonFacts) {
-	c := Concern{ID: d.ID, Name: d.Name, Since: d.OfflineAt, Detail: d.CutOff}
+	c := Concern{ID: d.ID, Name: d.Name, Since: d.OfflineAt, Detail: cmp.Or(d.CutOff, policy.IfStopped(v.archive.policies, d.ID))}
 	if d.Refusal.Cause != "" {
 		c.Detail = "it is refused: " + d.Refusal.Why
 	}
@@ -95,7 +96,7 @@ func (v survey) isMachineUp(d *daemonFacts) bool {
 	if len(v.archive.onlySourceOf(d)) == 0 || d.directory.Machine == "" {
 		return false
 	}
-	if d.directory.Machine == archive.ThisMachine() {
+	if slices.Contains(v.archive.ownNames, d.directory.Machine) {
 		return !v.isWithin(d.OfflineAt, startsWithin) && !v.isWithin(v.start, startsWithin)
 	}
 	return slices.ContainsFunc(v.archive.daemons, func(other *daemonFacts) bool {

@@ -40,6 +40,8 @@ type Options struct {
 	Demo *console.Demo
 	// Command stands for "signalbox" in the command lines that a rehearsal's console shows.
 	Command string
+	// MachineDigest is archive.MachineDigest. Without it, as in tests, daemons on this host can stand for other machines.
+	MachineDigest string
 	// CheapHashes is for tests that sign people in and are about something else.
 	CheapHashes bool
 	// WriteTimeout is for tests that wait for it; see transport.Front.

@@ -59,6 +59,7 @@ type base struct {
 	wentBack     string        // why the whole data directory is known to be from an earlier time; "" if it is not
 	demo         *console.Demo // see Options
 	command      string        // see Options
+	machine      string        // see Options.MachineDigest
 	cheapHashes  bool          // see Options
 	writeTimeout time.Duration // see Options
 
@@ -85,6 +86,7 @@ func newBase(o Options) *base {
 		swallowed: counter("z4j_swallowed_exceptions_total", "Failures that were not reported to their caller.", "module", "site"),
 
 		demo:         o.Demo,
+		machine:      o.MachineDigest,
 		command:      o.Command,
 		cheapHashes:  o.CheapHashes,
 		writeTimeout: o.WriteTimeout,

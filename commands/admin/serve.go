@@ -11,6 +11,7 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/archive"
 	"signalbox/appliance/config"
 	"signalbox/appliance/ops/datadir"
 	"signalbox/appliance/ops/logging"
@@ -92,7 +93,7 @@ func runServe(ctx context.Context, opts *cli.Options, how serving) error {
 	started := putOffCollection()
 	defer started()
 	a, err := server.New(ctx, server.Options{Config: cfg, Schema: opts.Assets.Schema, Version: version, Log: log,
-		LogLevel: level, Getenv: opts.Stdio.Getenv, Restored: how.restored, Command: commandFor(cfg)})
+		LogLevel: level, Getenv: opts.Stdio.Getenv, Restored: how.restored, Command: commandFor(cfg), MachineDigest: archive.MachineDigest()})
 	switch {
 	case store.InUse(err): // the key that may be there now is the other process's to tell of
 		return explainStart(ctx, opts, err, cfg)

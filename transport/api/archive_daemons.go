@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/archive/control/policy"
 	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
@@ -52,8 +53,18 @@ func (a *API) getDaemon(c *call) (out shape.DaemonDetail, err error) {
 	if err != nil {
 		return out, err
 	}
+	notes := a.Refused.Daemons.Explain(id, d.Name)
+	if !d.Attached && len(notes) == 0 && d.CutOff == "" && d.Mismatch() == "" {
+		policies, err := a.Archive.Policies.All(c.Context())
+		if err != nil {
+			return out, err
+		}
+		if remedy := policy.IfStopped(policies, id); remedy != "" {
+			notes = []string{remedy}
+		}
+	}
 	return shape.DaemonDetail{Daemon: showDaemon(&d), Alerts: each(alerts, showAlert),
-		Views: each(views, showView), Storage: storage, Notes: a.Refused.Daemons.Explain(id, d.Name)}, nil
+		Views: each(views, showView), Storage: storage, Notes: notes}, nil
 }
 
 func (a *API) admitDaemon(c *call) (none, error) {

@@ -270,7 +270,7 @@ func (r *folderRecovery) serve(ctx context.Context, directories, destinations []
 		return err
 	}
 	for _, d := range waiting {
-		if d.Destination {
+		if d.Destination || r.hadOnlyStopped(ctx, d) {
 			continue
 		}
 		// A backup before the restore would make the new directory the latest snapshot, with only what programs have written there.
@@ -291,6 +291,12 @@ func (r *folderRecovery) serve(ctx context.Context, directories, destinations []
 		waiting, err := r.unserved(ctx, all, len(destinations))
 		return len(waiting) == 0, err
 	})
+}
+
+// hadOnlyStopped starts a daemon of this user whose directory still has its mark. What that lacks was deleted, and has not been lost.
+func (r *folderRecovery) hadOnlyStopped(ctx context.Context, d shape.AwaitedDaemon) bool {
+	m := r.machine.Member(archive.Directory(d.Directory))
+	return m != nil && d.ID != nil && *d.ID == m.ClientID && m.HasDirectory() && r.machine.start(ctx, m.Config) == nil
 }
 
 // unserved takes the first of the directories for destinations.

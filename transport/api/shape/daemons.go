@@ -263,7 +263,7 @@ type DaemonDetail struct {
 	Alerts  []Alert         `json:"alerts"`
 	Views   []InventoryView `json:"views"`
 	Storage []Storage       `json:"storage"`
-	Notes   []string        `json:"notes,omitempty" doc:"Why it was recently refused"`
+	Notes   []string        `json:"notes,omitempty" doc:"Why it was recently refused, or else how to start it"`
 }
 
 // InventoryQuery is how far a question to a daemon has come.

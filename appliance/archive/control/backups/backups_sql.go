@@ -2,6 +2,7 @@ package backups
 
 import (
 	"cmp"
+	"net/netip"
 	"time"
 
 	"github.com/google/uuid"
@@ -109,4 +110,20 @@ func selectEvictions(tx store.Reader, b *Backup) (e evictions, err error) {
 			FROM archive_jobs WHERE `+jobsql.Evict+` AND source_daemon_no = ?1 AND request ->> 'resource_id' LIKE 'tree:%')
 		WHERE iif(undone, ended_at >= ?3, job_no > ?2) ORDER BY job_no`, b.From.No, b.EvictedThrough, cmp.Or(b.Taken.At, tx.Now()).Add(-time.Minute))
 	return e, err
+}
+
+// OwnNames are those of the server's machine in backups: its host name, and any under which a daemon has reported its machine ID. Clones
+// share that ID, so the daemon must also have come over loopback.
+func (s *Service) OwnNames(tx store.Reader) ([]string, error) {
+	names := []string{archive.ThisMachine()}
+	err := store.Each(tx, func(row *store.Row) error {
+		var name, remote string
+		var h *pb.Hardware
+		err := row.Scan(&name, &remote, archive.Column(&h))
+		if addr, _ := netip.ParseAddr(remote); addr.IsLoopback() && s.o.MachineDigest != "" && h.GetMachineSha256() == s.o.MachineDigest {
+			names = append(names, archive.MachineOf(name))
+		}
+		return err
+	}, `SELECT d.name, d.remote, h.hardware FROM daemons d JOIN daemon_hardware h USING (daemon_no) WHERE d.forgotten_at IS NULL`)
+	return names, err
 }

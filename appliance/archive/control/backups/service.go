@@ -37,9 +37,11 @@ type Options struct {
 	Scrubs   copies.Settings
 	// MayExpire is false while nothing may be deleted by age.
 	MayExpire func() bool
-	Listener  registry.LocalListener
-	RefusalOf func(archive.DaemonRef) refusal.Refusal
-	Trouble   func(error)
+	// MachineDigest is that of the server's machine; "" if it has none.
+	MachineDigest string
+	Listener      registry.LocalListener
+	RefusalOf     func(archive.DaemonRef) refusal.Refusal
+	Trouble       func(error)
 }
 
 // Service runs backups and restores. Safe for concurrent use.

@@ -102,9 +102,10 @@ func (s *Service) StatusesIn(tx store.Reader, activity Activity) ([]Status, erro
 		return nil, err
 	}
 	list := make([]Status, len(all))
+	ownNames, err := s.OwnNames(tx)
 	for i := 0; i < len(all) && err == nil; i++ {
 		b := all[i]
-		j := &judge{Service: s, Backup: b, all: all, now: tx.Now(), activity: activity[b.ID]}
+		j := &judge{Service: s, Backup: b, all: all, ownNames: ownNames, now: tx.Now(), activity: activity[b.ID]}
 		for id, a := range activity {
 			if a.writes == b.sourceAt() {
 				j.restore = id
@@ -125,6 +126,7 @@ type judge struct {
 	*Backup
 	activity
 	all      []*Backup
+	ownNames []string
 	now      time.Time
 	sharing  copies.Sharing
 	restore  uuid.UUID // that writes into the source

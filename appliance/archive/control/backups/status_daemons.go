@@ -110,7 +110,7 @@ func (j *judge) unreachable() {
 
 // isOnline goes by the server itself, and by the daemons of `folders add`, whose machines are known.
 func (j *judge) isOnline(machine string) bool {
-	return j.Policy.Directories != nil && (machine == archive.ThisMachine() || slices.ContainsFunc(j.all, func(b *Backup) bool {
+	return j.Policy.Directories != nil && (slices.Contains(j.ownNames, machine) || slices.ContainsFunc(j.all, func(b *Backup) bool {
 		d := b.Policy.Directories
 		return d != nil && (d.From.Machine == machine && b.From.Online || d.To.Machine == machine && b.To.Online)
 	}))
@@ -155,28 +155,27 @@ func (j *judge) advice() (list []string) {
 	if j.refused().State != "" {
 		return list
 	}
-	list = append(list, j.awayAdvice(d)...)
-	// A daemon counts as online until the threshold, also after the server's start.
-	if j.From.Online && j.lineTo(j.From) == nil {
+	// The harmless step comes first.
+	if j.From.No != 0 && j.lineTo(j.From) == nil {
 		list = append(list, j.restartAdvice(d.From.Machine))
 	}
-	if j.To.Online && j.lineTo(j.To) == nil {
+	if j.To.No != 0 && j.lineTo(j.To) == nil {
 		list = append(list, j.restartAdvice(d.To.Machine))
 	}
+	list = append(list, j.awayAdvice(d)...)
 	if j.From.No != 0 && j.lineTo(j.From) == nil && !j.From.Away.Disk {
 		list = append(list, "if "+d.From.Machine+" was replaced or reinstalled, run: signalbox folders recover "+d.From.Machine+":")
 	}
 	return slices.Compact(list)
 }
 
-// restartAdvice is the same for all backups of a machine, since naming any of its directories starts them all.
+// restartAdvice is the same for all backups of a machine.
 func (j *judge) restartAdvice(machine string) string {
-	text := "if Signalbox has stopped on " + machine + ", as after a restart without systemd, run there: signalbox daemon join "
 	for _, b := range j.all {
 		if d := b.Policy.Directories; d != nil && d.From.Machine == machine {
-			return text + "--folder " + human.ShellWord(d.From.Path)
+			return d.From.IfStopped(false)
 		} else if d != nil && d.To.Machine == machine {
-			return text + "--destination " + human.ShellWord(d.To.Path)
+			return d.To.IfStopped(true)
 		}
 	}
 	return ""

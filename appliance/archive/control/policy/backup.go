@@ -63,6 +63,18 @@ func (w *world) servesBackup(daemon uuid.UUID) bool {
 	})
 }
 
+// IfStopped says how a daemon of `folders add` starts again; "" for any other.
+func IfStopped(policies []*Policy, daemon uuid.UUID) string {
+	for _, p := range policies {
+		if b := p.Rule.Backup; b != nil && p.Rule.Source == daemon {
+			return b.From.IfStopped(false)
+		} else if b != nil && p.Rule.names(daemon) {
+			return b.To.IfStopped(true)
+		}
+	}
+	return ""
+}
+
 // CheckBackup refuses a backup that would copy a destination, or the working files of another backup. Conflict names the other directory.
 func (s *Service) CheckBackup(ctx context.Context, b backups.Directories) error {
 	policies, err := s.All(ctx)

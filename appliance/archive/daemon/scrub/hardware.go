@@ -1,8 +1,6 @@
 package scrub
 
 import (
-	"bytes"
-	"crypto/sha256"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,14 +9,14 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/wire/valid"
-	"signalbox/appliance/kit/input"
 )
 
 // hardware tells what the content roots lie on, as far as this process can see it.
 func hardware(roots Roots, disks map[string]string) *pb.Hardware {
-	h := &pb.Hardware{BootSha256: digestOf("/proc/sys/kernel/random/boot_id"), MachineSha256: digestOf("/etc/machine-id")}
+	h := &pb.Hardware{BootSha256: archive.BootDigest(), MachineSha256: archive.MachineDigest()}
 	for _, id := range roots.ContentRoots() {
 		root, err := roots.Root(id)
 		if err != nil || len(h.Roots) == valid.MaxReports {
@@ -40,15 +38,6 @@ func drivesOf(device uint64) []string {
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
-}
-
-// digestOf hides an identifier that is not to leave the machine; "" if there is none.
-func digestOf(file string) string {
-	b, err := input.ReadBytes(file, 256)
-	if b = bytes.TrimSpace(b); err != nil || len(b) < 32 {
-		return ""
-	}
-	return fmt.Sprintf("%x", sha256.Sum256(append([]byte("signalbox hardware "), b...)))
 }
 
 // drives follows a block device in sysfs through partitions, RAID, LVM and encryption to the drives at the bottom.
