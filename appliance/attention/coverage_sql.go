@@ -140,6 +140,6 @@ func countRooms(tx store.Reader, by room.Actor) (*int64, error) {
 
 func countArchive(tx store.Reader) (*ArchiveCounts, error) {
 	a := new(ArchiveCounts)
-	return a, tx.QueryRow(`SELECT count(*), count(*) FILTER (WHERE online), (SELECT count(*) FROM archive_jobs WHERE `+jobsql.Open+`)
-		FROM daemons WHERE forgotten_at IS NULL`).Scan(&a.Daemons, &a.DaemonsOnline, &a.OpenJobs)
+	return a, tx.QueryRow(`SELECT count(*), (SELECT count(*) FROM archive_jobs WHERE `+jobsql.Open+`)
+		FROM daemons WHERE forgotten_at IS NULL`).Scan(&a.Daemons, &a.OpenJobs)
 }

@@ -75,6 +75,16 @@ func (s *Service) Summarize(ctx context.Context, q Query, countsOnly bool) (out 
 		}
 		return err
 	})
+	if err != nil || out.Archive == nil {
+		return out, err
+	}
+	// The stored state outlasts a connection, and a restart of the server.
+	daemons, err := s.src.Archive.Daemons.Daemons(ctx)
+	for _, d := range daemons {
+		if d.Online && d.Attached {
+			out.Archive.DaemonsOnline++
+		}
+	}
 	return out, err
 }
 

@@ -17,3 +17,12 @@ func TestAnOlderDaemonIsToBeUpgraded(t *testing.T) {
 		r.get(path).shows("older than the server and gets no jobs: upgrade it")
 	}
 }
+
+func TestTheOverviewCountsNoDaemonThatIsUnheardSinceARestart(t *testing.T) {
+	t.Parallel()
+	r := newArchiveRig(t, func(_, _ *appliancetest.Machine) {})
+	r.nas.Stop()
+	r.s.Stop()
+	r.s.Restart()
+	r.get("/").lacks("2 online", "Nothing needs attention").shows("Waiting to hear from archive daemons")
+}

@@ -73,6 +73,8 @@ func nowPage(v *visit) (*page, error) {
 	switch {
 	case a.MoreOutages:
 		p.Lead = "More than " + p.Lead
+	case things == 0 && data.Unheard != "":
+		p.Lead = "Not all " + data.Unheard + " have reported yet."
 	case things == 0 && len(data.Doors) > 0:
 		p.Lead = "Nothing needs attention. Choose where to start."
 	case things == 0:
