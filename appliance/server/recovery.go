@@ -117,7 +117,7 @@ func (p *backups) checkKit(ctx context.Context) (attention.Finding, error) {
 	}
 	text := "The recovery kit is out of date. Settings or keys have changed since it was saved."
 	if status.SavedAt.IsZero() {
-		text = "The recovery kit has not been saved. A new machine needs its secrets to use the backups."
+		text = "The recovery kit has not been saved. A new machine needs its secrets to restore this server."
 	}
 	return attention.Finding{Text: text, Remedy: "Run `" + condition.RecoveryKit.Remedy + "` on the server."}, nil
 }
@@ -138,7 +138,7 @@ func (p *backups) localAdvice() string {
 	if !c.LocalOnly {
 		return ""
 	}
-	return "The backups are on this machine, and would be lost with it. " + doctor.OffsiteRemedy(c.OffsiteSet)
+	return "The server's own backups are on this machine, and would be lost with it. " + doctor.OffsiteRemedy(c.OffsiteSet)
 }
 
 // noticeRestore notices a database that was restored and gives it a new epoch, and room agents new numbers; buildHeld then

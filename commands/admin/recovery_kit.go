@@ -161,9 +161,9 @@ func backupAdvice(s shape.RecoveryStatus) string {
 	}
 	switch {
 	case s.SameDisk:
-		return "the backups share the database's disk" + next
+		return "the server's own backups share the database's disk" + next
 	case s.LocalOnly:
-		return "the backups are on this machine" + next
+		return "the server's own backups are on this machine" + next
 	}
 	return ""
 }
