@@ -154,6 +154,11 @@ func TestReplacedServerStopsItsSchedulesAndRules(t *testing.T) {
 
 	bucket.Intercept(nil)
 	s.Do("POST", takeOverPath, nil, 200, nil)
+	if !hasTrouble(s, "lost_changes") {
+		t.Error("no review is due")
+	}
+	wantHeld(t, s, "rule_run again", "rule_run again", "scheduled_run once")
+	decideHeld(t, s, heldPath+"run", 3)
 	s.Eventually("the scheduled run and a retry", func() bool {
 		return s.Count(`SELECT count(*) FROM fires`) == 1 && s.Count(`SELECT count(*) FROM commands WHERE action = 'retry_task'`) > 0
 	})
@@ -177,6 +182,7 @@ func TestRunningServerNoticesThatItWasReplaced(t *testing.T) {
 		t.Errorf("%d commands", n)
 	}
 	s.Do("POST", takeOverPath, nil, 200, nil)
+	decideHeld(t, s, heldPath+"run", 1)
 	takesRuns(t, ws, "buffered")
 }
 
@@ -207,6 +213,7 @@ func TestReplacedServerStopsItsPoliciesAndPurges(t *testing.T) {
 		t.Fatal("the trash was purged, or the policy has acted")
 	}
 	r.Do("POST", takeOverPath, nil, 200, nil)
+	decideHeld(t, r.Server, "/archive/held/run", 1)
 	r.await(id, "completed")
 	r.Eventually("the policy's copy", func() bool { return jobs() > before })
 }

@@ -57,7 +57,7 @@ type Decision struct {
 
 // Source is a part of the product that acts later.
 type Source interface {
-	// Hold holds everything that is due. It runs once after each restore, before any background work or request.
+	// Hold holds everything that is due. It runs once after each restore, while no background work does.
 	Hold(tx *store.Tx) error
 	// Held lists what is held. It must be cheap while nothing is.
 	Held(tx store.Reader) ([]Item, error)
@@ -111,35 +111,54 @@ func RestoredAt(tx store.Reader) (time.Time, error) {
 type Service struct {
 	st      store.Lane
 	log     *audit.Log
-	sources []Source
+	sources []namedSource
+}
+
+type namedSource struct {
+	Source
+	key string // of the restore for which it has held its work
+}
+
+func (src namedSource) holdFor(tx *store.Tx, restored int64) error {
+	if err := src.Hold(tx); err != nil {
+		return err
+	}
+	return store.SetMetaNumber(tx, src.key, restored)
 }
 
 // New returns a Service without sources.
 func New(st store.Lane, log *audit.Log) *Service { return &Service{st: st, log: log} }
 
 // Add adds a source, and has it hold its work unless it has done so since the last restore. The name is stored.
-func (s *Service) Add(ctx context.Context, name string, src Source) error {
+func (s *Service) Add(ctx context.Context, name string, source Source) error {
+	src := namedSource{source, metaRestored + ":" + name}
 	s.sources = append(s.sources, src)
-	key := metaRestored + ":" + name
 	var restored, done int64
 	err := s.st.View(ctx, func(tx store.Reader) (err error) {
 		if restored, _, err = store.MetaNumber(tx, metaRestored); err == nil {
-			done, _, err = store.MetaNumber(tx, key)
+			done, _, err = store.MetaNumber(tx, src.key)
 		}
 		return err
 	})
 	if err == nil && done != restored {
-		err = s.st.Update(ctx, "hold work", func(tx *store.Tx) error {
-			if err := src.Hold(tx); err != nil {
-				return err
-			}
-			return store.SetMetaNumber(tx, key, restored)
-		})
+		err = s.st.Update(ctx, "hold work", func(tx *store.Tx) error { return src.holdFor(tx, restored) })
 	}
 	if err != nil {
 		return fmt.Errorf("hold %s after a restore: %w", name, err)
 	}
 	return nil
+}
+
+// HoldAll acts as after a restore, for a server that has stood still while another one did its work.
+func (s *Service) HoldAll(tx *store.Tx) error {
+	if err := NoteRestore(tx); err != nil {
+		return err
+	}
+	restored, _, err := store.MetaNumber(tx, metaRestored)
+	for i := 0; err == nil && i < len(s.sources); i++ {
+		err = s.sources[i].holdFor(tx, restored)
+	}
+	return err
 }
 
 // List returns all held work, earliest due first, and the time of the restore.

@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/maker"
+	"signalbox/appliance/ops/backup/offsite"
 	"signalbox/store"
 	"signalbox/transport"
 	"signalbox/transport/api"
@@ -79,9 +80,11 @@ func apiServices(b *base, s *services) api.Services {
 		Drill:         s.backups.verify,
 		OwnBackup:     s.backups.own,
 		Offsite:       s.backups.offsite,
-		TakeOver:      s.takeOver,
-		UseReplica:    s.ownership.UseReplica,
-		Hub:           b.hub,
+		TakeOver: func(ctx context.Context, record func(offsite.Owner) error) (offsite.Owner, error) {
+			return s.takeOver(ctx, b.db, record)
+		},
+		UseReplica: s.ownership.UseReplica,
+		Hub:        b.hub,
 		Refused: api.Refused{
 			Agents:     s.agents.refused,
 			RoomAgents: s.rooms.refused,

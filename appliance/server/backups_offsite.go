@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/ops/backup"
 	"signalbox/appliance/ops/backup/offsite"
 	"signalbox/appliance/ops/datadir"
+	"signalbox/appliance/ops/recovery"
 	"signalbox/store"
 )
 
@@ -58,8 +59,8 @@ func (b *base) openBucket() (*offsite.Store, error) {
 	return offsite.Open(c, key)
 }
 
-// takeOver also has the evictions and purges sent that were held back.
-func (s *services) takeOver(ctx context.Context, record func(offsite.Owner) error) (offsite.Owner, error) {
+// takeOver is a restore, because the database lacks what the other server has done. It also wakes the daemons for their waiting commands.
+func (s *services) takeOver(ctx context.Context, db store.Lane, record func(offsite.Owner) error) (offsite.Owner, error) {
 	if s.archive.daemons != nil {
 		daemons, err := s.archive.daemons.Daemons(ctx)
 		if err != nil {
@@ -69,7 +70,18 @@ func (s *services) takeOver(ctx context.Context, record func(offsite.Owner) erro
 			defer s.archive.hub.Wake(archive.DaemonKey(d.No))
 		}
 	}
-	return s.ownership.TakeOver(ctx, record)
+	return s.ownership.TakeOver(ctx, func(from offsite.Owner) error {
+		if err := record(from); err != nil {
+			return err
+		}
+		return db.Update(ctx, "note take-over", func(tx *store.Tx) error {
+			err := recovery.NoteLoss(tx, "This server has taken over from "+from.Host+", and lacks the changes that were made there.")
+			if err != nil || !s.ownership.Replaced() {
+				return err
+			}
+			return s.held.HoldAll(tx)
+		})
+	})
 }
 
 // startFetched is the restore test of a backup from the bucket. It moves the database into place: the disk may have no room for

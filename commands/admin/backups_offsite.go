@@ -18,7 +18,7 @@ func newBackupsTakeOverCommand(opts *cli.Options) *cobra.Command {
 makes the running server the owner and resumes them. The other server stops at its next check, usually within a minute.
 It also decides between a server and its clone: run it on the one to keep.
 
-No data moves between the two. Work that came due meanwhile runs as after downtime, even if the other server has done it.`,
+No data moves between the two. As after a restore, work that came due meanwhile is held, and an admin must review access.`,
 		Example: `  signalbox backups take-over
   signalbox backups take-over --yes`,
 		Args: cobra.NoArgs,
@@ -27,7 +27,7 @@ No data moves between the two. Work that came due meanwhile runs as after downti
 			if err != nil {
 				return err
 			}
-			if err := confirm.Ask(opts, "Take over from the other server? Work that it has done may run again here."); err != nil {
+			if err := confirm.Ask(opts, "Take over from the other server? Changes that were made there, such as revocations, are lost."); err != nil {
 				return err
 			}
 			var taken shape.TakeOver
@@ -37,6 +37,7 @@ No data moves between the two. Work that came due meanwhile runs as after downti
 			return opts.Print(cli.Doc("take_over", taken), func() error {
 				opts.Out.Text("this server has taken over from %s", cli.OneLine(taken.FromHost))
 				opts.Out.Say("run `signalbox backups create` now: this server's last off-site backup may be old")
+				opts.Out.Say("then see `signalbox held list`, check who has access, and run `signalbox db review`")
 				return nil
 			})
 		},
