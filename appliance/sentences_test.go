@@ -43,6 +43,7 @@ var mayMatchText = map[string]string{
 	"transport/console/views.go":                "names of states",
 	"commands/admin/config.go":                  "names of the types of settings",
 	`"did not store the original arguments"`:    "an error of z4j's agent",
+	`"could not resolve task name"`:             "likewise",
 	`"cannot be read"`:                          "a code in the trees of released daemons",
 	`"a directory that cannot be read"`:         "likewise",
 	`"Caught exception in"`:                     "a log line of qBittorrent",
