@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/agent/celeryevent"
 	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/agent/task"
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/optional"
 	"signalbox/store"
@@ -116,7 +117,7 @@ func (s *Stream) weighAnswer(w *streamWorker, call *RollCall) []streamStep {
 func (p *streamProcess) noteUptime(details []WorkerDetails, askedAt time.Time) {
 	for _, d := range details {
 		if d.snapshot.PID == p.pid {
-			p.since = task.Later(p.since, askedAt.Add(-d.snapshot.Uptime-connectsWithin))
+			p.since = clock.Later(p.since, askedAt.Add(-d.snapshot.Uptime-connectsWithin))
 		}
 	}
 }
@@ -181,9 +182,9 @@ func (s *Stream) publishRoster(now time.Time) {
 	hasNewcomer := false
 	for _, w := range s.workers {
 		for _, p := range w.processes {
-			roster.heardAt = task.Later(roster.heardAt, p.heardAt)
+			roster.heardAt = clock.Later(roster.heardAt, p.heardAt)
 			if p.eventsOff() {
-				s.unreportedAt = task.Later(s.unreportedAt, p.heardAt)
+				s.unreportedAt = clock.Later(s.unreportedAt, p.heardAt)
 			}
 			if p.isConnected() {
 				roster.Connected[w.name]++

@@ -6,6 +6,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent/task"
+	"signalbox/appliance/kit/clock"
 	"signalbox/store"
 )
 
@@ -27,7 +28,7 @@ func setStreamWorkerOnline(tx *store.Tx, projectNo int64, name string, p *stream
 	if isSame, err := tx.Refresh(streamWorkerUnchanged, p.heardAt, projectNo, name, p.pid, active); err != nil || isSame {
 		return err
 	}
-	outlived := task.Later(p.heardAt.Add(-heartbeatDelay), p.startedAt)
+	outlived := clock.Later(p.heardAt.Add(-heartbeatDelay), p.startedAt)
 	_, err := tx.Exec(sqlStreamWorkerOnline, uuid.New(), projectNo, name, p.pid, p.heardAt, active, tx.Now(), outlived)
 	return err
 }

@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/agent/task/postings"
 	"signalbox/appliance/agent/task/retry"
 	"signalbox/appliance/agent/task/words"
+	"signalbox/appliance/kit/clock"
 	"signalbox/store"
 )
 
@@ -196,7 +197,7 @@ func (b *segmentBuilder) add(t *indexedTask) {
 	if t.createdAt.Before(b.oldestAt) {
 		b.oldestAt = t.createdAt
 	}
-	b.newestAt = task.Later(b.newestAt, t.createdAt)
+	b.newestAt = clock.Later(b.newestAt, t.createdAt)
 	offset := t.no - b.baseNo
 	for _, label := range t.labels {
 		b.addLabel(label, t.state, postings.Run{Task: offset, RuntimeMS: t.runtimeMS})
@@ -204,7 +205,7 @@ func (b *segmentBuilder) add(t *indexedTask) {
 	if b.firstActiveAt.IsZero() || t.activeAt.Before(b.firstActiveAt) {
 		b.firstActiveAt = t.activeAt
 	}
-	b.lastActiveAt = task.Later(b.lastActiveAt, t.activeAt)
+	b.lastActiveAt = clock.Later(b.lastActiveAt, t.activeAt)
 	b.addLabel(lastActive, t.state, postings.Run{Task: offset, RuntimeMS: t.activeAt.UnixMicro()})
 	b.text = t.appendWords(b.text[:0])
 	keys := retry.IndexKeys(t.name, []byte(t.json[0]), []byte(t.json[1]))

@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/task/eventblock"
 	"signalbox/appliance/agent/task/packed"
+	"signalbox/appliance/kit/clock"
 	"signalbox/store"
 )
 
@@ -174,7 +175,7 @@ func (s *blockSearch) list(rows []task.Event, edge agent.Cursor, few bool, page 
 		}
 		rows = firstOf(rows, page.Limit, newestEventFirst)
 		return err
-	}, query, of, task.Later(edge.At, s.filter.Since).Unix(), top.at/1e6)
+	}, query, of, clock.Later(edge.At, s.filter.Since).Unix(), top.at/1e6)
 	if err != nil || len(seen) == 0 {
 		return agent.StretchTo(edge, rows, page), cmp.Or(err, s.fill(rows))
 	}

@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/task"
+	"signalbox/appliance/kit/clock"
 	"signalbox/store"
 )
 
@@ -95,9 +96,9 @@ func surveyQueues(tx store.Reader, projectNo int64, b *task.Backlog) (found []Un
 		for _, name := range w.Queues {
 			key := task.NameKey{Engine: w.Engine, Name: name}
 			if mayTakeTasks(&w) {
-				served[key] = task.Later(served[key], w.CreatedAt)
+				served[key] = clock.Later(served[key], w.CreatedAt)
 			} else {
-				left[key] = task.Later(left[key], *cmp.Or(w.OfflineSince, &w.CreatedAt))
+				left[key] = clock.Later(left[key], *cmp.Or(w.OfflineSince, &w.CreatedAt))
 			}
 		}
 	}
@@ -120,7 +121,7 @@ func surveyQueues(tx store.Reader, projectNo int64, b *task.Backlog) (found []Un
 		}
 		if wanted && !consumed {
 			lost := cmp.Or(left[key], left[anyQueue])
-			found = append(found, UnservedQueue{q, task.Later(lost, q.CreatedAt), !lost.IsZero()})
+			found = append(found, UnservedQueue{q, clock.Later(lost, q.CreatedAt), !lost.IsZero()})
 		}
 	}
 	if len(found) == 0 {

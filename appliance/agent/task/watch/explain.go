@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/task/history"
 	"signalbox/appliance/agent/task/retry"
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/rawjson"
@@ -287,7 +288,7 @@ func (e *explanation) unstarted() {
 		unserved = *n == 0
 	}
 	e.sayCounts(queue)
-	switch due := task.Later(parseETA(e.news.eta), optional.Value(e.Task.ETA)); {
+	switch due := clock.Later(parseETA(e.news.eta), optional.Value(e.Task.ETA)); {
 	case due.After(e.now) && e.isMissingFromBroker():
 		e.DueAt = &due
 		e.conclude(WaitsForETA, "It is set to run%s, but its broker does not have it, and may have lost it.", task.AtTime(&due))

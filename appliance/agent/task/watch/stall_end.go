@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/trend"
+	"signalbox/appliance/kit/clock"
 	"signalbox/store"
 )
 
@@ -25,7 +26,7 @@ func QueueEndsSince(tx store.Reader, projectNo int64, id uuid.UUID, since time.T
 	if err != nil || i < 0 {
 		return n, false, err
 	}
-	ends, err := trend.EndsSince(tx, projectNo, task.Earlier(tx.Now(), task.Later(since, tx.Now().Add(-StallAfter))))
+	ends, err := trend.EndsSince(tx, projectNo, clock.Earlier(tx.Now(), clock.Later(since, tx.Now().Add(-StallAfter))))
 	if err != nil {
 		return n, true, err
 	}

@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/task/history"
 	"signalbox/appliance/agent/trend"
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/optional"
 	"signalbox/store"
 )
@@ -132,7 +133,7 @@ func (w *queueWatch) waitingIn(q task.Queue) StalledQueue {
 
 func (s *StalledQueue) addHeld(t *heldTask) {
 	s.Held++
-	s.Since = task.Earlier(cmp.Or(s.Since, t.dueAt), t.dueAt)
+	s.Since = clock.Earlier(cmp.Or(s.Since, t.dueAt), t.dueAt)
 }
 
 // mayHold reports whether a prefetched task counts for the queue. Only the broker can vouch for one of an unknown queue, or from
@@ -308,7 +309,7 @@ func (t *heldTask) waitsSince() time.Time {
 		if s.Kind != history.Received {
 			break
 		}
-		since = task.Earlier(since, time.UnixMicro(s.Heard))
+		since = clock.Earlier(since, time.UnixMicro(s.Heard))
 	}
 	return since
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent/task"
+	"signalbox/appliance/kit/clock"
 	"signalbox/store"
 )
 
@@ -21,7 +22,7 @@ func tasksHeldSince(tx store.Reader, projectNo int64, until time.Time) ([]heldTa
 	return store.All(tx, func(row *store.Row) (t heldTask, err error) {
 		var receivedAt, eta time.Time
 		err = row.Scan(&t.name, &t.queue, &t.updatedAt, &receivedAt, &eta, &t.history)
-		t.dueAt = task.Later(task.Earlier(receivedAt, t.waitsSince()), eta)
+		t.dueAt = clock.Later(clock.Earlier(receivedAt, t.waitsSince()), eta)
 		return t, err
 	}, sqlHeldSince, projectNo, tx.Now().Add(-task.OutageShown), tx.Now(), until, MaxStallTasks)
 }

@@ -187,7 +187,7 @@ func (e *explanation) overdue() {
 		e.say("A solo pool reports a task only when it has ended, so part of the work may have been done.")
 	}
 	e.say("%s", OverdueOutlook)
-	e.Advice = "Wait until about " + RedeliveredBy(task.Later(optional.Value(e.Task.ReceivedAt), e.Task.UpdatedAt)) +
+	e.Advice = "Wait until about " + RedeliveredBy(clock.Later(optional.Value(e.Task.ReceivedAt), e.Task.UpdatedAt)) +
 		". If it has not run by then, check that timeout, and send it again if the broker has lost it."
 }
 

@@ -7,6 +7,7 @@ import (
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/task/history"
 	"signalbox/appliance/agent/task/retry"
+	"signalbox/appliance/kit/clock"
 	"signalbox/store"
 )
 
@@ -113,8 +114,8 @@ func selectPurges(tx store.Reader, projectNo int64) (map[string]time.Time, error
 		var queue string
 		var at time.Time
 		err := row.Scan(&queue, &at)
-		purges[queue] = task.Later(purges[queue], at)
-		purges[""] = task.Later(purges[""], at)
+		purges[queue] = clock.Later(purges[queue], at)
+		purges[""] = clock.Later(purges[""], at)
 		return err
 	}, `SELECT coalesce(payload ->> 'queue', ''), max(completed_at) FROM `+sqlPurges+` GROUP BY 1`, projectNo)
 }
