@@ -41,7 +41,6 @@ var all = []Trigger{
 	{Name: "queue_deep", Event: "a queue has a backlog", Scope: "queues"},
 	{Name: "command_waiting", Event: "a command waits for its agent", Scope: "commands"},
 	{Name: "channel_failing", Event: "a notification channel fails", Scope: "notifications"},
-	{Name: "automation_review", Event: "an automation rule needs review (no longer reported)", Scope: "commands"},
 	{Name: "room_agent_deaf", Event: "a room agent is not listening", Scope: "public-rooms", Global: true},
 	{Name: "room_agent_loop", Event: "room agents talk in a loop", Scope: "public-rooms", Global: true},
 	{Name: "proposal_pending", Event: "a proposal awaits approval", Scope: "public-rooms", Global: true},
