@@ -49,7 +49,8 @@ func newTwinSearch(tx store.Reader, calls ...call) *twinSearch {
 // numbersAfter returns all twins after an id, and possibly other tasks.
 func (s *twinSearch) numbersAfter(after uuid.UUID) ([]int64, error) {
 	segments, err := store.All(s.tx, func(row *store.Row) (seg segment, err error) {
-		return seg, row.Scan(&seg.no, &seg.baseNo, &seg.upTo, &seg.isIndexed)
+		err = row.Scan(&seg.no, &seg.baseNo, &seg.upTo, &seg.isIndexed)
+		return seg, err
 	}, `SELECT segment_no, base_no, last_id, state = 'indexed' FROM task_segments WHERE project_no = ? AND last_id > ? ORDER BY last_id`,
 		s.projectNo, after)
 	if err != nil {
