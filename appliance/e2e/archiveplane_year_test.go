@@ -6,12 +6,14 @@ import (
 	"math/rand/v2"
 	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"signalbox/appliance/appliancetest/sweep"
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/transport/api/shape"
 )
 
@@ -280,6 +282,16 @@ func (y *year) ransomware() {
 }
 
 // endWeek waits until everything is met and safe without a command.
+// dropOrphanedThumbnails removes what only the NAS's own files keep in the copy: the old directory of a renamed folder.
+func (y *year) dropOrphanedThumbnails(root string) {
+	for _, thumbnails := range testkit.Must(filepath.Glob(y.to.Path(root, "*/@eaDir"))) {
+		if dir := path.Dir(thumbnails); !slices.Contains(y.folders, path.Join(root, path.Base(dir))) {
+			must(y.t, os.RemoveAll(thumbnails))
+			must(y.t, os.Remove(dir))
+		}
+	}
+}
+
 func (y *year) endWeek() {
 	y.t.Helper()
 	y.online(y.nas)
@@ -288,6 +300,7 @@ func (y *year) endWeek() {
 	w := week{end: y.clock.Now(), roots: map[string]string{}, repository: path.Base(y.folders[2])}
 	for _, root := range yearRoots {
 		w.roots[root] = originalRoot(y.t, y.at(root))
+		y.dropOrphanedThumbnails(root)
 		sameEntries(y.t, y.to.Path(root, ""), w.roots[root], withoutLitter...)
 	}
 	y.weeks = append(y.weeks, w)

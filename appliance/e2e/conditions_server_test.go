@@ -132,7 +132,10 @@ var serverCases = map[*condition.Condition]conditionCase{
 		bucket := s3test.Mock(r.t)
 		r.start(func(c *config.Config) { c.Offsite = bucket.Config() })
 		r.whileDown(func() { claimElsewhere(r.t, r.Server) })
-		return r.calling("POST", takeOverPath, nil)
+		return func() {
+			r.Do("POST", takeOverPath, nil, 200, nil)
+			r.Do("POST", reviewPath, nil, 204, nil)
+		}
 	},
 	condition.LostChanges: func(r *conditionRig) func() {
 		r.start()
