@@ -49,7 +49,7 @@ func (o oddTorrent) make(data [2][]byte) (raw []byte, hash string) {
 	}
 	info := string(torrenttest.Encode(dict{"name": o.name, "piece length": 16384, "pieces": pieces, "files": files}))
 	if o.unsorted {
-		info = "d7:privatei1e" + info[1:]
+		info = "d6:source1:x" + info[1:]
 	}
 	return []byte("d4:info" + info + "e"), fmt.Sprintf("%x", sha1.Sum([]byte(info)))
 }

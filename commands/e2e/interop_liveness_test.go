@@ -91,7 +91,7 @@ func TestInteropWorkerLiveness(t *testing.T) {
 		subjects = append(subjects, n.ChannelName+": "+strings.TrimPrefix(n.Subject, "[default] "))
 	}
 	slices.Sort(subjects)
-	want := []string{"ops: worker killed@vm is offline", "ops: worker paused@vm is offline", "queues: queue alone has no worker"}
+	want := []string{"ops: worker killed@vm is offline; queue alone has no worker", "ops: worker paused@vm is offline", "queues: queue alone has no worker"}
 	if !slices.Equal(subjects, want) {
 		t.Errorf("notified: %q, want %q", subjects, want)
 	}

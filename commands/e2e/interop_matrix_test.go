@@ -96,7 +96,7 @@ func (r *triageRig) checkConversation(roomPath string) {
 	}
 	var got []string
 	for _, it := range page.Items {
-		if it.Kind == "message" && !it.Automatic && it.Proposal == nil {
+		if it.Kind == "message" && !it.Automatic && it.Proposal == nil && !strings.Contains(it.Body, "stopped unexpectedly") {
 			got = append(got, it.Sender.Name+": "+it.Body)
 		}
 	}

@@ -463,6 +463,7 @@ func (r *rig) allExecutions() []execution {
 		r.t.Fatal(err)
 	}
 	var found []execution
+	content = content[:bytes.LastIndexByte(content, '\n')+1] // a long line may be half written
 	for line := range strings.Lines(string(content)) {
 		var e execution
 		if err := json.Unmarshal([]byte(line), &e); err != nil {

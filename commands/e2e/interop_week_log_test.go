@@ -220,12 +220,13 @@ func (r *rig) tally() tally {
 }
 
 // retryCharges starts the same bulk retry once more, whether or not the last one has ended or anything is left to retry.
-func (r *rig) retryCharges() {
+func (r *rig) retryCharges() (said string) {
 	r.t.Helper()
-	out, code, stderr := r.tryCLI("bulk-retries", "start", "--engine", "celery", "--name", "week.charge", "--yes")
+	out, code, stderr := r.tryCLI("bulk-retries", "start", "--engine", "celery", "--name", "week.charge", "--rebuild", "--yes")
 	if code != cli.ExitOK && code != cli.ExitNotFound {
 		r.t.Fatalf("bulk retry: exit code %d: %s%s", code, stderr, out)
 	}
+	return stderr + string(out)
 }
 
 // awaitSameAsLog repeats the bulk retry until the application has done all its work and the server agrees with its log. lost is the
@@ -234,10 +235,10 @@ func (r *rig) awaitSameAsLog(when string, sent []string, lost string) {
 	r.t.Helper()
 	begun := time.Now()
 	r.eventually("the server agrees with the application's log "+when, func() (bool, any) {
-		r.retryCharges()
+		said := r.retryCharges()
 		log := r.weekLog()
 		if open := log.unfinished(sent, lost); len(open) > 0 {
-			return false, open
+			return false, append(open, "the bulk retry says: "+said)
 		}
 		want, got := log.tally(lost), r.tally()
 		all := maps.Clone(want)
