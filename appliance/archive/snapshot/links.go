@@ -42,8 +42,14 @@ func (c *checkout) findLinks() error {
 		if err != nil {
 			return ignoreAbsent(err)
 		}
-		if has, err := c.has(path, st, e.Hash, e.Size); !has || !c.mayStay(path, st, e) {
+		if has, err := c.has(path, st, e.Hash, e.Size); !has {
 			return err
+		}
+		if !c.mayStay(path, st, e) {
+			// The checkout passes over a name that has not changed, so that stays in any case.
+			if was, err := c.forest.lookup(c.was, path); was == nil || *was != *e {
+				return err
+			}
 		}
 		id := c.root.FileID(path, *st)
 		if _, taken := c.links.owners[id]; !taken {

@@ -24,11 +24,17 @@ type model struct {
 	*editor
 	t      *testing.T
 	killer killer
-	states map[Hash]string // by tree
+	states map[stateKey]string
+}
+
+// stateKey has the attributes of the top directory, whose time can change while its entries stay.
+type stateKey struct {
+	tree  Hash
+	attrs Attrs
 }
 
 func newModel(t *testing.T, seed uint64, dst string) *model {
-	m := &model{t: t, states: map[Hash]string{}}
+	m := &model{t: t, states: map[stateKey]string{}}
 	m.rig = newRigAt(t, tempDir(t), dst, m.killer.hook)
 	m.editor = newEditor(t, m.src, seed)
 	m.backup.ChangeLimit = 100
@@ -39,13 +45,14 @@ func newModel(t *testing.T, seed uint64, dst string) *model {
 func (m *model) change(edits int) *Scan {
 	m.edit(edits)
 	scan := m.scan(ScanOptions{})
-	m.states[scan.Tree] = preserve(m.t, m.src)
+	m.states[stateKey{scan.Tree, scan.Attrs}] = preserve(m.t, m.src)
 	return scan
 }
 
 // frozen is a state that stays as it is while the source moves on.
 func (m *model) frozen(edits int) *Scan {
-	dir := m.states[m.change(edits).Tree]
+	scan := m.change(edits)
+	dir := m.states[stateKey{scan.Tree, scan.Attrs}]
 	return testkit.Must(NewSource(beneathtest.Open(m.t, dir), beneathtest.Open(m.t, m.t.TempDir())).Scan(m.t.Context(), ScanOptions{}))
 }
 
@@ -82,7 +89,7 @@ func (m *model) wantRestorable(what string, last int) {
 	defer reader.Close()
 	snapshots := testkit.Must(reader.Snapshots())
 	for _, s := range snapshots[max(0, len(snapshots)-last):] {
-		if state, isKnown := m.states[s.Tree]; isKnown {
+		if state, isKnown := m.states[stateKey{s.Tree, s.Attrs}]; isKnown {
 			wantSame(m.t, fmt.Sprintf("%s: snapshot %d", what, s.Number), state, m.extract(s))
 		} else if s.Number > 1 || m.backup.Name == "" { // the first run in a shared root adopts the directory above the torrent
 			m.t.Fatalf("%s: snapshot %d is no state of the source", what, s.Number)
@@ -100,7 +107,7 @@ func (m *model) wantShown(what string, scan *Scan) {
 	if s := wantClean(m.t, m.take(scan)); s.Tree != scan.Tree {
 		m.t.Fatalf("%s: the newest snapshot is not the scan", what)
 	}
-	wantSame(m.t, what+": the plain copy", m.states[scan.Tree], m.dst)
+	wantSame(m.t, what+": the plain copy", m.states[stateKey{scan.Tree, scan.Attrs}], m.dst)
 	testkit.NoError(m.t, filepath.WalkDir(filepath.Join(m.dst, beneath.ControlDir), func(path string, d fs.DirEntry, err error) error {
 		if err == nil && d.Type().IsRegular() && !strings.Contains(path, "/probe-") && testkit.Must(d.Info()).Sys().(*syscall.Stat_t).Nlink > 1 {
 			return fmt.Errorf("%s: %s shares its inode", what, path)
@@ -120,30 +127,35 @@ func seeds(t *testing.T, n int, test func(t *testing.T, seed uint64)) {
 
 // TestModel interrupts runs and expiries at random writes, and sometimes loses the cache.
 func TestModel(t *testing.T) {
-	seeds(t, sweep.Length(sweep.Size(2, 8), 300), func(t *testing.T, seed uint64) {
-		m := newModel(t, seed, tempDir(t))
-		for step := range sweep.Size(6, 12) {
-			what := fmt.Sprint("step ", step)
-			scan := m.change(1 + m.IntN(40))
-			for m.IntN(2) == 0 {
-				m.killed(1+m.IntN(120), m.taking(scan))
-				switch m.IntN(4) {
-				case 0:
-					scan = m.change(m.IntN(10))
-				case 1:
-					_ = os.Remove(filepath.Join(m.dst, plain.stampsFile))
-				case 2:
-					m.killed(1+m.IntN(30), m.expiring(retention.Rule{Versions: 6 * time.Hour, Deleted: 12 * time.Hour}))
-				}
+	seeds(t, sweep.Length(sweep.Size(2, 8), 300), playModel)
+}
+
+// With this seed, a run dies after it has added a name to a file, and before it has renewed that file's stamp.
+func TestAHardLinkOutlastsAKill(t *testing.T) { playModel(t, 212) }
+
+func playModel(t *testing.T, seed uint64) {
+	m := newModel(t, seed, tempDir(t))
+	for step := range sweep.Size(6, 12) {
+		what := fmt.Sprint("step ", step)
+		scan := m.change(1 + m.IntN(40))
+		for m.IntN(2) == 0 {
+			m.killed(1+m.IntN(120), m.taking(scan))
+			switch m.IntN(4) {
+			case 0:
+				scan = m.change(m.IntN(10))
+			case 1:
+				_ = os.Remove(filepath.Join(m.dst, plain.stampsFile))
+			case 2:
+				m.killed(1+m.IntN(30), m.expiring(retention.Rule{Versions: 6 * time.Hour, Deleted: 12 * time.Hour}))
 			}
-			m.wantShown(what, scan)
-			m.wantRestorable(what, 0)
 		}
-		m.wantRestorable("at the end", 100)
-		m.expire(keepNothing)
-		m.wantRestorable("after expiry", 100)
-		wantFiles(t, filepath.Join(m.dst, plain.historyDir))
-	})
+		m.wantShown(what, scan)
+		m.wantRestorable(what, 0)
+	}
+	m.wantRestorable("at the end", 100)
+	m.expire(keepNothing)
+	m.wantRestorable("after expiry", 100)
+	wantFiles(t, filepath.Join(m.dst, plain.historyDir))
 }
 
 // strided returns the writes to kill at: each one, or in a sample a few that differ by seed.
@@ -210,14 +222,14 @@ func TestModelOfRestores(t *testing.T) {
 			})
 			if _, err := os.Stat(filepath.Join(m.src, RestoresDir, id, planFile)); killed && (err != nil || m.IntN(2) == 0) {
 				wantProblems(t, m.restore(id+"-again", o))
-				wantSame(t, id+" repeated", m.states[earlier.Tree], m.src)
+				wantSame(t, id+" repeated", m.states[stateKey{earlier.Tree, earlier.Attrs}], m.src)
 				continue
 			}
 			if !killed {
-				wantSame(t, id, m.states[earlier.Tree], m.src)
+				wantSame(t, id, m.states[stateKey{earlier.Tree, earlier.Attrs}], m.src)
 			}
 			wantProblems(t, testkit.Must(m.source.Undo(t.Context(), id)))
-			wantSame(t, id+" undone", m.states[later.Tree], m.src)
+			wantSame(t, id+" undone", m.states[stateKey{later.Tree, later.Attrs}], m.src)
 		}
 	})
 }

@@ -222,7 +222,7 @@ func (m *model) wantItsPartShown(what string, scan *Scan) {
 		}
 	}
 	for _, name := range testkit.Must(Shown(m.t.Context(), m.backup.Root, m.backup.Name)) {
-		from := filepath.Join(m.states[scan.Tree], pathrule.Raw(name))
+		from := filepath.Join(m.states[stateKey{scan.Tree, scan.Attrs}], pathrule.Raw(name))
 		if slices.ContainsFunc(result.NotShown, func(p Problem) bool { return p.Path == name }) {
 			continue
 		}
