@@ -82,7 +82,10 @@ func (a assets) add(name string, text []byte) {
 	ext := filepath.Ext(name)
 	served := fmt.Sprintf("%s.%.6x%s", strings.TrimSuffix(filepath.Base(name), ext), sha256.Sum256(text), ext)
 	a.names[name] = served
-	a.files[served] = asset{text, sync.OnceValue(func() []byte { return compress(text) })}
+	a.files[served] = asset{text, sync.OnceValue(func() []byte {
+		z, _ := gzip.NewWriterLevel(nil, gzip.BestCompression) // the level is valid, and its cost is paid once
+		return compressWith(z, text)
+	})}
 }
 
 func (c *Console) assetURL(name string) (string, error) {
@@ -124,9 +127,13 @@ func chooseGzip(w http.ResponseWriter, r *http.Request) bool {
 var compressors = sync.Pool{New: func() any { return gzip.NewWriter(nil) }}
 
 func compress(text []byte) []byte {
-	var buf bytes.Buffer
 	z := compressors.Get().(*gzip.Writer)
 	defer compressors.Put(z)
+	return compressWith(z, text)
+}
+
+func compressWith(z *gzip.Writer, text []byte) []byte {
+	var buf bytes.Buffer
 	z.Reset(&buf)
 	_, _ = z.Write(text) // into memory
 	_ = z.Close()
