@@ -55,7 +55,7 @@ func TestInteropBeat(t *testing.T) {
 	if listed, ran := int(all["tick"].TotalRuns), r.runs()["tick"]; listed != ran {
 		t.Errorf("%d runs are listed, and the application has counted %d", listed, ran)
 	}
-	if out, _, _ := r.tryCLI("status"); !strings.Contains(string(out), "and 1 other are overdue") {
+	if out, _, _ := r.tryCLI("status"); !strings.Contains(string(out), "2 schedules are overdue") {
 		t.Errorf("status does not report it: %s", out)
 	}
 	startBeat("INTEROP_REPAIRED=1")
