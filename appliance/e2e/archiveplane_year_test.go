@@ -281,7 +281,6 @@ func (y *year) ransomware() {
 	sameTree(y.t, y.at(folder), had, withoutLitter...)
 }
 
-// endWeek waits until everything is met and safe without a command.
 // dropOrphanedThumbnails removes what only the NAS's own files keep in the copy: the old directory of a renamed folder.
 func (y *year) dropOrphanedThumbnails(root string) {
 	for _, thumbnails := range testkit.Must(filepath.Glob(y.to.Path(root, "*/@eaDir"))) {
@@ -292,6 +291,7 @@ func (y *year) dropOrphanedThumbnails(root string) {
 	}
 }
 
+// endWeek waits until everything is met and safe without a command.
 func (y *year) endWeek() {
 	y.t.Helper()
 	y.online(y.nas)
