@@ -24,7 +24,7 @@ type Located struct {
 	others []response
 	// replaced are backups of an inner directory, from before this one took over.
 	replaced []response
-	File   *pb.SnapshotFile
+	File     *pb.SnapshotFile
 	// Directory names the top of the backup so that it fits no other.
 	Directory string
 	Daemon    *batch.Machine
