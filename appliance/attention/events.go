@@ -76,7 +76,7 @@ func (x Events) TaskLost(tx *store.Tx, projectNo int64, t *watch.LostTask) error
 	e := notify.Event{Row: condition.TaskLost, Group: state + " " + t.Worker}
 	e.Key, e.ProjectNo, e.Pattern, e.Since = fmt.Sprint(projectNo, " ", e.Group, " ", t.Name), projectNo, t.Name, t.LostAt
 	e.Title, e.Name, e.Detail = "task "+t.Name+" "+t.Fate(), t.Name, t.Assessment()
-	e.Plural = "{n} tasks were " + task.LossLabel(state) + " on worker " + t.Worker + ": {names}"
+	e.Plural = "{n} tasks were " + task.LossLabel(state) + " on " + task.WorkerPhrase(t.Worker) + ": {names}"
 	e.Links = taskLinks(t.Engine, t.TaskID, t.Name)
 	e.Links["worker"], e.Links["state"] = t.Worker, state
 	return x.To.Announce(tx, e)

@@ -178,7 +178,7 @@ func (v survey) lossesByWorker() error {
 		}
 		c := Concern{Key: v.lossKey(loss.Worker), ID: v.project.ID, Name: loss.Name,
 			Next: "signalbox tasks list --state " + lostFilter(state), Count: loss.Tasks, Since: loss.First, LastAt: loss.Last}
-		c.Title = human.Plural(loss.Tasks, "task was", "tasks were") + " lost on worker " + loss.Worker + reason + ": " + andOthers(loss.Name, loss.Tasks)
+		c.Title = human.Plural(loss.Tasks, "task was", "tasks were") + " lost on " + task.WorkerPhrase(loss.Worker) + reason + ": " + andOthers(loss.Name, loss.Tasks)
 		c.grows, c.hidden = true, true
 		c.links = map[string]string{"engine": loss.Engine, "task_id": loss.TaskID, "task_name": loss.Name, "worker": loss.Worker, "state": state}
 		if i := slices.IndexFunc(workers, func(w task.Worker) bool { return w.Name == loss.Worker }); i >= 0 {

@@ -48,7 +48,7 @@ func (v survey) hangConcern(t *watch.HangingTask, n int64) Concern {
 }
 
 func describeHang(t *watch.HangingTask, n int64, now time.Time) (title, detail string) {
-	title = fmt.Sprintf("task %s seems to hang on worker %s: it has been running for %s", t.Name, t.Worker, human.Span(now.Sub(t.StartedAt)))
+	title = fmt.Sprintf("task %s seems to hang on %s: it has been running for %s", t.Name, task.WorkerPhrase(t.Worker), human.Span(now.Sub(t.StartedAt)))
 	if n > 1 {
 		title += "; " + human.Plural(n-1, "more task of that name does", "more tasks of that name do") + " too"
 	}

@@ -59,3 +59,14 @@ func CountWord(counts map[string]int64, word string) int64 {
 
 // ShownStates lists the words under which tasks are counted.
 func ShownStates() []string { return append(States(), Lost) }
+
+// UnnamedWorker stands for a process that has taken a task without telling its worker's name.
+const UnnamedWorker = "an unnamed worker"
+
+// WorkerPhrase is "worker NAME", or UnnamedWorker.
+func WorkerPhrase(name string) string {
+	if name == "" {
+		return UnnamedWorker
+	}
+	return "worker " + name
+}

@@ -78,6 +78,7 @@ type ingestEvent struct {
 	hasSteps       bool // the Python module has added that steps of a workflow wait for it
 	nameMayBeLabel bool // Celery's task-received has a shadow name in place of the registered one
 	isLaterAttempt bool // as far as Celery's event says
+	isLeftOver     bool // a start that names no worker, from the buffer of a dead process
 	wasStale       bool // it had the time of the attempt before, which shows that it is of the same job
 	sighting       history.Sighting
 	verdict        verdict

@@ -2,11 +2,14 @@ package ingest
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/task/history"
+	"signalbox/appliance/agent/task/watch"
+	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/truncate"
 )
 
@@ -23,10 +26,15 @@ func (d *eventDecoder) nameWorker(ev *ingestEvent) {
 		}
 	case engine.Unnamed:
 		// Any process can cancel a task. Other ends count where the task started.
-		if kind == history.Started && ev.wrk == "" && d.peer.Worker != "" && d.isOwn(ev) {
+		if kind != history.Started || ev.wrk != "" || d.peer.Worker == "" {
+			return
+		}
+		if ev.isLeftOver = !d.isOwn(ev); !ev.isLeftOver {
 			ev.wrk = d.processName()
 			ev.task.Worker = ev.wrk
 		}
+	case engine.NamedByAll:
+		ev.isLeftOver = kind == history.Started && ev.wrk == "" && ev.at.Before(d.peer.ProcessStartedAt)
 	}
 }
 
@@ -38,6 +46,18 @@ func (d *eventDecoder) isOwn(ev *ingestEvent) bool {
 	}
 	d.newest = max(d.newest, at)
 	return true
+}
+
+// missLeftOver marks a task whose start a dead process has left behind. No worker's departure would, since it names none.
+func (w *batch) missLeftOver(row *taskRow) error {
+	t := &row.task
+	isItsStart := func(ev *ingestEvent) bool {
+		return ev.isLeftOver && ev.verdict.happened && ev.task.Worker == "" && ev.task.At.Equal(optional.Value(t.StartedAt))
+	}
+	if t.State != task.Started || !slices.ContainsFunc(row.events, isItsStart) {
+		return nil
+	}
+	return watch.SetLossMark(w.tx, t.No, watch.Mark{}.Missing(watch.WorkerGone, w.now))
 }
 
 // processName has a part of the process's hash, because all containers of a deployment have the same host name and pid.

@@ -5,7 +5,6 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/task/watch"
 	"signalbox/appliance/agent/trend"
@@ -44,32 +43,10 @@ func (w *batch) heartbeat(h *Heartbeat) error {
 	if err := w.storeWorkers(h); err != nil {
 		return err
 	}
-	if err := w.adoptFirstTasks(h); err != nil {
-		return err
-	}
 	if h.Loss != nil {
 		return setTelemetryLoss(w.tx, w.g.peer.AgentNo, h.Loss)
 	}
 	return nil
-}
-
-// adoptFirstTasks names the worker of the tasks that it started before a heartbeat had told its name. Nobody would miss them otherwise.
-func (w *batch) adoptFirstTasks(h *Heartbeat) error {
-	if len(h.Workers) == 0 || w.g.peer.Worker == "" {
-		return nil
-	}
-	if err := w.flushTasks(); err != nil {
-		return err
-	}
-	nameless, err := selectNamelessStarts(w.tx, w.g.peer)
-	if err != nil || len(nameless) == 0 {
-		return err
-	}
-	name, err := selectWorkerOfPeer(w.tx, w.g.peer, engine.Celery)
-	for i := 0; err == nil && name != "" && i < len(nameless); i++ {
-		err = setWorkerOfTask(w.tx, nameless[i], name)
-	}
-	return err
 }
 
 // dropCountedDepths leaves out the queues that the server counts in the broker. An agent's figure would alternate with that, and

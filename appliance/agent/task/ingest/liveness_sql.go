@@ -8,7 +8,6 @@ import (
 	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/task/eventblock"
-	"signalbox/appliance/agent/task/history"
 	"signalbox/appliance/agent/task/packed"
 	"signalbox/appliance/agent/task/watch"
 	"signalbox/store"
@@ -95,24 +94,6 @@ func selectWorkerOfPeer(tx store.Reader, p agent.Peer, engineName string) (name 
 	err = tx.QueryRow(`SELECT iif(count(*) = 1, min(w.name), '') FROM agent_workers s CROSS JOIN workers w ON w.slot_no = s.agent_worker_no
 WHERE s.agent_no = ? AND s.worker_id = ? AND w.engine = ?`, p.AgentNo, p.Worker, engineName).Scan(&name)
 	return name, err
-}
-
-// selectNamelessStarts lists the running Celery tasks that the peer's process has taken, and that have no worker.
-func selectNamelessStarts(tx store.Reader, p agent.Peer) (numbers []int64, err error) {
-	err = store.Each(tx, func(row *store.Row) error {
-		var head task.Head
-		err := row.Scan(&head.No, &head.History)
-		if taker := history.Of(engine.Celery, &head).Taker(); taker != nil && taker.Process == history.ProcessOf(p) {
-			numbers = append(numbers, head.No)
-		}
-		return err
-	}, `SELECT task_no, history FROM tasks INDEXED BY tasks_started WHERE state = 'started' AND started_at >= coalesce(?, 0)
-AND worker_name IS NULL AND project_no = ? AND engine = 'celery'`, p.ProcessStartedAt, p.ProjectNo)
-	return numbers, err
-}
-
-func setWorkerOfTask(tx *store.Tx, taskNo int64, worker string) error {
-	return tx.Do(`UPDATE tasks SET worker_name = ? WHERE task_no = ?`, worker, taskNo)
 }
 
 // startedBefore reports whether the task may have an earlier start.

@@ -187,7 +187,7 @@ func (w *batch) flushTasks() error {
 		return err
 	}
 	for _, row := range w.order {
-		if err := cmp.Or(w.keepReports(row), w.followExactRetry(row)); err != nil {
+		if err := cmp.Or(w.keepReports(row), w.followExactRetry(row), w.missLeftOver(row)); err != nil {
 			return err
 		}
 	}

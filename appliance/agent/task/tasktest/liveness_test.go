@@ -386,13 +386,3 @@ func BenchmarkUnservedQueues(b *testing.B) {
 	b.ReportMetric(spent[1].Seconds()*1000/float64(b.N), "ms/1000x1000")
 	b.ReportMetric(float64(spent[1])/float64(spent[0]), "large/small")
 }
-
-func TestATaskThatStartsBeforeTheFirstHeartbeatGetsItsWorker(t *testing.T) {
-	g := newFleetRig(t)
-	p, other := g.start(1), g.start(2)
-	for id, taker := range map[string]*process{"own": p, "other": other} {
-		taker.send(batch(t, event("task.received", id, 0, `{"task_name":"job"}`), event("task.started", id, 0, `{}`)))
-	}
-	p.reports(ownDetails("w", 1))
-	g.want("workers", g.text(`SELECT group_concat(task_id || ' ' || coalesce(worker_name, '-'), ', ' ORDER BY task_id) FROM tasks`), "other -, own w")
-}

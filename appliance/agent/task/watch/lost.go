@@ -114,7 +114,7 @@ func (e *explanation) lost() {
 	case t.reason == Aborted:
 		e.conclude(WaitsForWorker, "It is lost: its worker %s aborted it.", t.Worker)
 	default:
-		e.conclude(WaitsForWorker, "It is lost: its worker %s went away without reporting a result.", t.Worker)
+		e.conclude(WaitsForWorker, "It is lost: %s went away without reporting its result.", task.WorkerPhrase(t.Worker))
 	}
 	e.say("%s", t.Assessment())
 	e.say("If a result still arrives, the task gets that state.")

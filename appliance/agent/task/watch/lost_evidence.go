@@ -15,6 +15,13 @@ type process struct {
 	startedAt time.Time // by its own clock
 	connected bool
 	end       agent.EndReason
+	endedAt   time.Time
+	worker    string // the Celery worker that is bound to it; "": none is
+}
+
+// hasEndedSince does not count a connection that the server itself has ended.
+func (p process) hasEndedSince(since time.Time) bool {
+	return !p.connected && p.end != agent.EndServerRestart && p.endedAt.After(since)
 }
 
 // processFinder reads the connections once, and only if they are needed.
@@ -99,9 +106,9 @@ func (e *Evidence) Assessment() string {
 // Fate completes a sentence that begins with the task.
 func (t *LostTask) Fate() string {
 	if t.IsLost() {
-		return "was lost on worker " + t.Worker
+		return "was lost on " + task.WorkerPhrase(t.Worker)
 	}
-	return "was lost on worker " + t.Worker + " (" + task.LossReason(task.Orphaned) + ")"
+	return "was lost on " + task.WorkerPhrase(t.Worker) + " (" + task.LossReason(task.Orphaned) + ")"
 }
 
 // withEvidence describes missing tasks of one project.

@@ -34,7 +34,9 @@ AND coalesce(w.offline_reason, '') NOT IN ('not_listening', 'busy', 'unresponsiv
 	sqlToFollow = sqlWatched + `INDEXED BY tasks_missing WHERE t.missing_at IS NOT NULL UNION ALL ` +
 		sqlWatched + `INDEXED BY tasks_started WHERE t.state = 'started' AND t.started_at IS NOT NULL
 AND t.worker_name IN (SELECT w.name FROM workers w WHERE ` + sqlDeparted + `) AND t.missing_at IS NULL AND NOT ` + task.SQLMissing + `
-AND EXISTS (SELECT 1 FROM workers w JOIN projects p USING (project_no) WHERE ` + task.SQLItsWorker + ` AND p.is_active AND ` + sqlDeparted + `)`
+AND EXISTS (SELECT 1 FROM workers w JOIN projects p USING (project_no) WHERE ` + task.SQLItsWorker + ` AND p.is_active AND ` + sqlDeparted + `) UNION ALL ` +
+		sqlWatched + `INDEXED BY tasks_started WHERE t.state = 'started' AND t.started_at IS NOT NULL AND t.worker_name IS NULL
+AND t.engine = 'celery' AND t.missing_at IS NULL AND NOT ` + task.SQLMissing + ` AND (SELECT is_active FROM projects WHERE project_no = t.project_no)`
 
 	sqlJudgedSince = `INDEXED BY tasks_lost WHERE t.project_no = ? AND t.lost_at >= ? AND `
 )
@@ -58,7 +60,7 @@ func StartedOn(tx store.Reader, projectNo int64, workers []string) ([]MarkedTask
 	return store.All(tx, scanWatched, sqlStartedOn, string(names), projectNo)
 }
 
-// tasksToFollow lists the tasks that LossWatch follows, and the other started tasks of workers that have gone away.
+// tasksToFollow lists the tasks that LossWatch follows, the other started tasks of workers that have gone away, and those of no known worker.
 func tasksToFollow(tx store.Reader) ([]MarkedTask, error) {
 	return store.All(tx, scanWatched, sqlToFollow, tx.Now().Add(-followMissingFor))
 }
@@ -79,6 +81,10 @@ func NoteUnacknowledged(tx *store.Tx, projectNo int64, taskIDs []string) error {
 	ids, _ := json.Marshal(taskIDs) // strings cannot fail
 	return tx.Do(`UPDATE tasks INDEXED BY tasks_missing SET ack_mode = ?3 WHERE missing_at IS NOT NULL AND project_no = ?1
 AND engine = 'celery' AND ack_mode IS NOT ?3 AND task_id IN (SELECT value FROM json_each(?2))`, projectNo, string(ids), int(ackLate))
+}
+
+func setWorkerOfTask(tx *store.Tx, taskNo int64, worker string) error {
+	return tx.Do(`UPDATE tasks SET worker_name = ? WHERE task_no = ?`, worker, taskNo)
 }
 
 func endWithoutResult(tx *store.Tx, taskNo int64) error {
@@ -104,12 +110,12 @@ func selectProcesses(tx store.Reader) (map[uint32]process, error) {
 		var p process
 		var peer agent.Peer
 		var end string
-		err := row.Scan(&peer.AgentNo, &peer.Worker, &p.pid, &p.startedAt, &p.connected, &end)
+		err := row.Scan(&peer.AgentNo, &peer.Worker, &p.pid, &p.startedAt, &p.connected, &end, &p.endedAt, &p.worker)
 		p.hash, p.end = history.ProcessOf(peer), agent.EndReason(end)
 		all[p.hash] = p
 		return err
-	}, `SELECT agent_no, worker_id, coalesce(pid, 0), started_at, state = 'online', coalesce(end_reason, '') FROM agent_workers
-WHERE worker_id <> ''`)
+	}, `SELECT agent_no, worker_id, coalesce(pid, 0), started_at, state = 'online', coalesce(end_reason, ''), updated_at,
+(SELECT iif(count(*) = 1, min(name), '') FROM workers WHERE slot_no = agent_worker_no AND engine = 'celery') FROM agent_workers WHERE worker_id <> ''`)
 }
 
 // agentOf is the agent of the worker that now has the name of the task's, or else the one that last reported the task.
@@ -175,7 +181,7 @@ func UnretriedCutOff(tx store.Reader, projectNo int64, since time.Time) (LostSum
 // AwaitingVerdict sums up the started tasks whose worker is offline or has been replaced, until they are lost or have ended. Its times are their starts.
 func AwaitingVerdict(tx store.Reader, projectNo int64) (s LostSummary, err error) {
 	err = tx.QueryRow(`SELECT count(*), count(DISTINCT t.name), count(DISTINCT t.worker_name), coalesce(min(t.name), ''),
-coalesce(min(t.worker_name), ''), min(t.started_at), max(t.started_at) FROM tasks t INDEXED BY tasks_started
+coalesce(min(t.worker_name), '`+task.UnnamedWorker+`'), min(t.started_at), max(t.started_at) FROM tasks t INDEXED BY tasks_started
 WHERE t.state = 'started' AND t.started_at IS NOT NULL AND (`+task.SQLMissing+` OR t.worker_name IN (SELECT name FROM workers INDEXED BY workers_recent
 WHERE project_no = ?1 AND offline_since > ?2 AND state = 'offline'))
 AND t.project_no = ?1 AND NOT (`+task.SQLJudged+`)
@@ -186,7 +192,7 @@ AND NOT (`+task.SQLMissing+` AND t.lost_reason IS 'not_active') AND NOT `+retry.
 
 func sumUnretried(tx store.Reader, projectNo int64, condition string, since time.Time) (s LostSummary, err error) {
 	err = tx.QueryRow(`SELECT count(*), count(DISTINCT t.name), count(DISTINCT t.worker_name), coalesce(min(t.name), ''),
-coalesce(min(t.worker_name), ''), min(t.lost_at), max(t.lost_at), coalesce(sum(`+retry.SQLBeforeRestore+`), 0)
+coalesce(min(t.worker_name), '`+task.UnnamedWorker+`'), min(t.lost_at), max(t.lost_at), coalesce(sum(`+retry.SQLBeforeRestore+`), 0)
 FROM tasks t `+sqlJudgedSince+condition+` AND NOT `+retry.SQLTakenUp,
 		projectNo, since).
 		Scan(&s.Tasks, &s.Names, &s.Workers, &s.Name, &s.Worker, &s.First, &s.Last, &s.BeforeRestore)

@@ -61,6 +61,7 @@ type lossChange struct {
 	MarkedTask
 	ask    uuid.UUID // the agent to probe it through
 	judged bool
+	worker string // its name, which has become known since the task started
 }
 
 func (t *MarkedTask) probe() Probe { return Probe{t.projectNo, t.Engine, t.TaskID} }
@@ -101,7 +102,12 @@ func (w *LossWatch) plan(tx store.Reader) ([]lossChange, error) {
 			return nil, err
 		}
 		c := lossChange{MarkedTask: t}
-		c.Mark = t.review(p, now)
+		switch {
+		case t.Worker == "" && p.worker != "":
+			c.worker = p.worker
+		case t.Worker != "", t.followed, p.hasEndedSince(now.Add(-followMissingFor)):
+			c.Mark = t.review(p, now)
+		}
 		following := !c.Mark.missingAt.IsZero()
 		if following && !open[t.probe()] && c.Mark.probeDue(now) {
 			if c.ask, err = w.agentFor(tx, &t); err != nil {
@@ -109,7 +115,7 @@ func (w *LossWatch) plan(tx store.Reader) ([]lossChange, error) {
 			}
 		}
 		switch {
-		case c.ask != uuid.Nil, c.Mark != t.Mark, t.followed != following:
+		case c.ask != uuid.Nil, c.worker != "", c.Mark != t.Mark, t.followed != following:
 			changes = append(changes, c)
 		case !following:
 		case open[t.probe()]:
@@ -220,6 +226,8 @@ func (w *LossWatch) apply(tx *store.Tx) error {
 			}
 		}
 		switch {
+		case c.worker != "":
+			err = setWorkerOfTask(tx, c.No, c.worker)
 		case c.ask != uuid.Nil:
 			c.Mark.probedAt = tx.Now()
 			err = w.prober.SendProbe(tx, c.probe(), c.ask)
