@@ -68,7 +68,7 @@ func TestLostTasksInTheConsole(t *testing.T) {
 	r.get(tasksAt+"?state=lost").shows("2 matching tasks", "Lost 2", "Worker died", "Outcome unknown")
 	r.get(tasksAt+"?state=worker_died").shows("1 matching task", "Worker died")
 	r.get("/p/default/bulk-retries/new?state=lost").shows("also those whose outcome is unknown", "--state all_lost")
-	r.get(tasksAt+"/celery/runs").shows("It is lost: its worker away@vm went away", "Its outcome is unknown")
+	r.get(tasksAt+"/celery/runs").shows("It is lost: worker away@vm went away", "Its outcome is unknown")
 	r.post("/p/default/automation/new", "name", "again", "trigger", "task_lost", "action_task_lost", "retry", "unknown_outcome", "on")
 	r.get("/p/default/automation").shows("even if its outcome is unknown")
 }
