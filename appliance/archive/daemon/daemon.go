@@ -137,7 +137,7 @@ func New(ctx context.Context, o Options) (*Daemon, error) {
 		hashing: map[string]*queuedReading{}, hasher: make(chan struct{}, 1), surveyor: make(chan struct{}, 1),
 		diskNews: make(chan struct{}, 1), outboxNews: make(chan struct{}, 1)}
 	var err error
-	if d.id, err = load(ctx, d, selectIdentity); err != nil {
+	if d.id, err = store.Get(ctx, d.o.Store, selectIdentity); err != nil {
 		return nil, err
 	}
 	d.machine = Machine{ClientID: d.id.ClientID.String(), Role: o.Role, Capabilities: d.capabilities(), MaxJobs: int(o.Offer.GetMaxActiveCursors())}
@@ -177,7 +177,7 @@ func unlessEnded(ctx context.Context, err error) error {
 func (d *Daemon) Run(ctx context.Context) error {
 	d.ctx, d.cancel = context.WithCancelCause(ctx)
 	defer d.cancel(nil)
-	working, err := load(ctx, d, workingJobs)
+	working, err := store.Get(ctx, d.o.Store, workingJobs)
 	if err != nil {
 		return unlessEnded(ctx, err)
 	}

@@ -319,32 +319,28 @@ func decideAssign(c *pb.Command, f Facts) Outcome {
 
 // newJob checks a definition that this daemon is to take part in.
 func (f Facts) newJob(c *pb.Command, d *pb.JobDefinition, role pb.ParticipantRole, digest string) (*JobRow, *Outcome) {
-	refuse := func(code pb.ErrorCode, format string, args ...any) (*JobRow, *Outcome) {
-		o := rejected(code, format, args...)
-		return nil, &o
-	}
 	const invalid = pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT
 	id, err := uuid.Parse(c.GetJobId())
 	switch {
 	case err != nil:
-		return refuse(invalid, "job_id: must be a UUID")
+		return nil, new(rejected(invalid, "job_id: must be a UUID"))
 	case d == nil:
-		return refuse(invalid, "definition: is required")
+		return nil, new(rejected(invalid, "definition: is required"))
 	case d.GetJobId() != c.GetJobId():
-		return refuse(invalid, "definition.job_id: is not that of the command")
+		return nil, new(rejected(invalid, "definition.job_id: is not that of the command"))
 	case frame.Digest(d) != digest || c.GetPrecondition().GetDefinitionSha256() != digest:
-		return refuse(invalid, "definition_sha256: is not the digest of the definition")
+		return nil, new(rejected(invalid, "definition_sha256: is not the digest of the definition"))
 	}
 	if why := f.Machine.takesPart(d, role); why != "" {
-		return refuse(invalid, "role: %s", why)
+		return nil, new(rejected(invalid, "role: %s", why))
 	}
 	for _, name := range d.GetRequiredCapabilities() {
 		if !slices.Contains(f.Machine.Capabilities, name) && !archive.EveryDaemonHas(name) {
-			return refuse(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "the job requires %s, which this daemon does not have", name)
+			return nil, new(rejected(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "the job requires %s, which this daemon does not have", name))
 		}
 	}
 	if f.ActiveJobs >= f.Machine.MaxJobs {
-		return refuse(pb.ErrorCode_ERROR_CODE_LIMIT_EXCEEDED, "this daemon already has %d active jobs", f.ActiveJobs)
+		return nil, new(rejected(pb.ErrorCode_ERROR_CODE_LIMIT_EXCEEDED, "this daemon already has %d active jobs", f.ActiveJobs))
 	}
 	return &JobRow{ID: id, Definition: d, Digest: digest, Role: role, State: pb.JobState_JOB_STATE_ASSIGNED}, nil
 }

@@ -79,22 +79,17 @@ func decideRemoveRoute(c *pb.Command, x *pb.RemoveRoute, f Facts) Outcome {
 func (f Facts) knownRoute(expected uint64) *Outcome {
 	row := f.Route.Row
 	if row == nil || row.State == pb.RouteState_ROUTE_STATE_REMOVED || row.State == pb.RouteState_ROUTE_STATE_REMOVING {
-		o := rejected(pb.ErrorCode_ERROR_CODE_NOT_FOUND, "the route is unknown here")
-		return &o
+		return new(rejected(pb.ErrorCode_ERROR_CODE_NOT_FOUND, "the route is unknown here"))
 	}
 	if expected != row.LastSequence {
-		o := rejected(pb.ErrorCode_ERROR_CODE_STALE_SEQUENCE, "the route is at update %d here, the command expects %d", row.LastSequence, expected)
-		return &o
+		return new(rejected(pb.ErrorCode_ERROR_CODE_STALE_SEQUENCE, "the route is at update %d here, the command expects %d",
+			row.LastSequence, expected))
 	}
 	return nil
 }
 
 // routeFits checks the route itself.
 func (f Facts) routeFits(r *pb.Route, side pb.ParticipantRole) *Outcome {
-	refuse := func(code pb.ErrorCode, format string, args ...any) *Outcome {
-		o := rejected(code, format, args...)
-		return &o
-	}
 	own := r.GetSourceClientId()
 	if side == pb.ParticipantRole_PARTICIPANT_ROLE_TARGET {
 		own = r.GetTargetClientId()
@@ -103,14 +98,14 @@ func (f Facts) routeFits(r *pb.Route, side pb.ParticipantRole) *Outcome {
 	capability := archive.RouteCapability(r.GetKind())
 	switch {
 	case own != f.Machine.ClientID:
-		return refuse(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "side: another client has this side of the route")
+		return new(rejected(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "side: another client has this side of the route"))
 	case capability == "" || !slices.Contains(f.Machine.Capabilities, capability) ||
 		!slices.Contains(f.Machine.Capabilities, archive.CapRouteProvisioning):
-		return refuse(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "this daemon does not have routes of this kind")
+		return new(rejected(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "this daemon does not have routes of this kind"))
 	case r.GetOptions().GetInPlaceWrites():
-		return refuse(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "route.options.in_place_writes: must be false")
+		return new(rejected(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "route.options.in_place_writes: must be false"))
 	case unreadable != nil:
-		return refuse(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "route.options.schedule: %s", unreadable)
+		return new(rejected(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "route.options.schedule: %s", unreadable))
 	case f.Route.Refusal != nil:
 		return &Outcome{Status: pb.AckStatus_ACK_STATUS_REJECTED, Store: true, Error: f.Route.Refusal}
 	}

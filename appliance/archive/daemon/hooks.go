@@ -67,15 +67,6 @@ func (d *Daemon) update(ctx context.Context, op string, fn func(*store.Tx) error
 	return err
 }
 
-// load returns what fn reads of the database.
-func load[T any](ctx context.Context, d *Daemon, fn func(store.Reader) (T, error)) (v T, err error) {
-	err = d.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		v, err = fn(tx)
-		return err
-	})
-	return v, err
-}
-
 // Notice tells the composition root what an operator may want to read. It never carries a secret.
 type Notice struct {
 	What string // a constant of this package: What…

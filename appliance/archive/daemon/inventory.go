@@ -225,7 +225,7 @@ func (d *Daemon) Rescan(ctx context.Context) (*backend.Listing, uint64, error) {
 }
 
 func (d *Daemon) inventoryRevision(ctx context.Context) (uint64, error) {
-	id, err := load(ctx, d, selectIdentity)
+	id, err := store.Get(ctx, d.o.Store, selectIdentity)
 	return id.InventoryRevision, err
 }
 

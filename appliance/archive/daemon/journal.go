@@ -56,7 +56,7 @@ func (j *journal) Put(ctx context.Context, entries ...JournalEntry) error {
 func (j *journal) List(ctx context.Context, fn func(JournalEntry) bool, steps ...pb.JobStep) error {
 	var after *JournalEntry
 	for {
-		page, err := load(ctx, j.d, func(tx store.Reader) ([]JournalEntry, error) { return JournalPage(tx, j.job, after, journalPage) })
+		page, err := store.Get(ctx, j.d.o.Store, func(tx store.Reader) ([]JournalEntry, error) { return JournalPage(tx, j.job, after, journalPage) })
 		if err != nil {
 			return err
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/kit/wake"
 	"signalbox/store"
@@ -113,7 +114,7 @@ func (s *session) pump() {
 // deliver sends one page of each outbox that has something unsent. An outbox starts over when nothing of it was sent or
 // confirmed for command_retry (archive 2.8, 6.2); due is when the first of them would.
 func (s *session) deliver(ctx context.Context, _ bool) (due time.Time, err error) {
-	backlogs, err := load(ctx, s.d, selectBacklogs)
+	backlogs, err := store.Get(ctx, s.d.o.Store, selectBacklogs)
 	if err != nil {
 		return due, err
 	}
@@ -140,9 +141,7 @@ func (s *session) deliver(ctx context.Context, _ bool) (due time.Time, err error
 			f.resendAt = c.Elapsed() + s.retry
 			s.d.outboxChanged() // there may be another page
 		}
-		if at := loop.Date(c, f.resendAt); due.IsZero() || at.Before(due) {
-			due = at
-		}
+		due = clock.Sooner(due, loop.Date(c, f.resendAt))
 	}
 	return due, nil
 }

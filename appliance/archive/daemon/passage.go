@@ -213,8 +213,7 @@ func (x *transfer) givesWay(ctx context.Context, way pb.RouteWay, last *pb.Progr
 // ofTheWay reports whether another way may not fail so. What this machine's disk or the content says, all ways would find.
 func ofTheWay(err error) bool {
 	detail, held := detailOf(err)
-	var step *StepError
-	if held || !errors.As(err, &step) {
+	if held || !errors.As(err, new(*StepError)) {
 		return false
 	}
 	switch detail.GetCode() {

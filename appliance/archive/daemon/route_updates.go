@@ -50,7 +50,7 @@ func newest(list []*pb.RouteUpdate, acked uint64, most int) ([]*pb.RouteUpdate, 
 
 // sendRouteUpdates sends the updates of a side from the sequence on, and returns the sequence after them.
 func (s *session) sendRouteUpdates(side routeKey, from uint64) (next uint64, err error) {
-	updates, err := load(s.ctx, s.d, func(tx store.Reader) ([]*pb.RouteUpdate, error) {
+	updates, err := store.Get(s.ctx, s.d.o.Store, func(tx store.Reader) ([]*pb.RouteUpdate, error) {
 		return selectRouteUpdates(tx, side.id, side.side, from)
 	})
 	for i := 0; i < len(updates) && err == nil; i++ {

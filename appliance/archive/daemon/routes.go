@@ -97,7 +97,7 @@ func addRouteUpdate(tx *store.Tx, row *RouteRow, state pb.RouteState, probe *pb.
 
 // resumeRoutes takes up the routes of earlier processes.
 func (d *Daemon) resumeRoutes(ctx context.Context) error {
-	rows, err := load(ctx, d, selectRoutes)
+	rows, err := store.Get(ctx, d.o.Store, selectRoutes)
 	for _, r := range rows {
 		if r.State != pb.RouteState_ROUTE_STATE_REMOVED {
 			d.probe(r.key())

@@ -143,7 +143,7 @@ func (d *Daemon) job(w *work) *Job {
 	}
 	j.JournalOf = func(id uuid.UUID) Journal { return &journal{d: d, job: id} }
 	j.Evidence = func(ctx context.Context, step pb.JobStep) (*pb.StepEvidence, error) {
-		return load(ctx, d, func(tx store.Reader) (*pb.StepEvidence, error) { return stepEvidence(tx, w.row.ID, step) })
+		return store.Get(ctx, d.o.Store, func(tx store.Reader) (*pb.StepEvidence, error) { return stepEvidence(tx, w.row.ID, step) })
 	}
 	return j
 }

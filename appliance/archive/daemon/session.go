@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/kit/date"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/loop"
+	"signalbox/store"
 )
 
 // session is one registered connection. Its reader handles frames one by one; the other goroutines beat, deliver the
@@ -175,7 +176,7 @@ func (s *session) sendHeartbeat() error {
 
 // outboxDepth is the number of unconfirmed events; the last known one when the database does not answer.
 func (d *Daemon) outboxDepth(ctx context.Context) uint32 {
-	n, err := load(ctx, d, outboxDepth)
+	n, err := store.Get(ctx, d.o.Store, outboxDepth)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if err == nil {

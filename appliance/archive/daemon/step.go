@@ -64,9 +64,7 @@ func (d *Daemon) performStep(ctx context.Context, w *work, try try) error {
 
 // stateFull makes a wait for space of a write that the daemon's own database refused. Other errors stay as they are.
 func (d *Daemon) stateFull(err error) error {
-	var step *StepError
-	var hold *Held
-	if errors.As(err, &step) || errors.As(err, &hold) || !fault.Is(err, fault.Unavailable) {
+	if errors.As(err, new(*StepError)) || errors.As(err, new(*Held)) || !fault.Is(err, fault.Unavailable) {
 		return err
 	}
 	return &StepError{Err: err, Detail: valid.Detail(pb.ErrorCode_ERROR_CODE_NO_SPACE, d.makeRoom())}

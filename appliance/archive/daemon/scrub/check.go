@@ -84,11 +84,8 @@ func (f *readFile) compare(stats *beneath.Statter) (state pb.ReadState, now file
 // List implements daemon.Scrubs.
 func (s *Scrubber) List(ctx context.Context, list func(context.Context) (*backend.Listing, error), only ...string) (*backend.Listing, error) {
 	// Read first: a copy that a job adds during the listing is not missing from it.
-	var expected map[string]int64
-	if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		expected, err = selectExpected(tx, only)
-		return err
-	}); err != nil {
+	expected, err := store.Get(ctx, s.o.Store, func(tx store.Reader) (map[string]int64, error) { return selectExpected(tx, only) })
+	if err != nil {
 		return nil, err
 	}
 	l, err := list(ctx)
@@ -281,7 +278,7 @@ func (s *Scrubber) locate(ctx context.Context, r *reading, m *pb.ResourceSummary
 // queueDue asks for scrubs of the copies that listings have marked. It looks once more: a listing may have met a job between
 // its change of a link and its note of that.
 func (s *Scrubber) queueDue(ctx context.Context) error {
-	ids, err := view(ctx, s, func(tx store.Reader, _ string) ([]string, error) { return selectDueReadings(tx, queueAtOnce) }, "")
+	ids, err := store.Get(ctx, s.o.Store, func(tx store.Reader) ([]string, error) { return selectDueReadings(tx, queueAtOnce) })
 	for i := 0; i < len(ids) && err == nil; i++ {
 		_, err = s.revise(ctx, ids[i], func(r *reading) error {
 			if r.State == touched && r.Queued != unlocated && s.compare(r.Root, r.files).state == asRead {

@@ -122,7 +122,7 @@ func (s *Scrubber) compareTree(ctx context.Context, c *record, root *beneath.Roo
 	if err := s.noteDeparted(ctx, c, tree); err != nil {
 		return false, err
 	}
-	arrived, err := view(ctx, s, func(tx store.Reader, _ string) ([]file, error) { return c.arrivals(tx, tree) }, c.id)
+	arrived, err := store.Get(ctx, s.o.Store, func(tx store.Reader) ([]file, error) { return c.arrivals(tx, tree) })
 	if err != nil {
 		return false, err
 	}

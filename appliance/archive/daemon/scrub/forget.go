@@ -10,11 +10,8 @@ import (
 // Forget drops the records of the folders in a root that a backup has. Their files change without jobs, and the backup scrubs them
 // itself. A scrub that a user has asked for still ends.
 func (s *Scrubber) Forget(ctx context.Context, rootID string, has func(place string) bool) error {
-	var folders []placed
-	if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		folders, err = selectFolders(tx, rootID)
-		return err
-	}); err != nil {
+	folders, err := view(ctx, s, selectFolders, rootID)
+	if err != nil {
 		return err
 	}
 	folders = slices.DeleteFunc(folders, func(f placed) bool { return !has(f.place) })

@@ -1,7 +1,6 @@
 package scrub
 
 import (
-	"encoding/json"
 	"time"
 
 	"signalbox/appliance/archive/backend/hashcache"
@@ -26,12 +25,8 @@ func scanReadFile(row *store.Row) (f readFile, err error) {
 }
 
 func selectReadFilesByCtime(tx store.Reader, root string, ctimes []int64) ([]readFile, error) {
-	list, err := json.Marshal(ctimes)
-	if err != nil {
-		return nil, err
-	}
 	return store.All(tx, scanReadFile, `SELECT path, disk, size, mtime_ns, inode, ctime_ns FROM read_files CROSS JOIN readings USING (resource_id)
-		WHERE ctime_ns IN (SELECT value FROM json_each(?)) AND state ->> 'root' = ?`, string(list), root)
+		WHERE ctime_ns IN (SELECT value FROM json_each(?)) AND state ->> 'root' = ?`, store.JSON(ctimes), root)
 }
 
 // selectReadFiles reads a reading with its files.
@@ -74,12 +69,8 @@ func selectDueReadings(tx store.Reader, limit int) ([]string, error) {
 }
 
 func putReading(tx *store.Tx, r *reading) error {
-	text, err := json.Marshal(r.readingState)
-	if err == nil {
-		err = tx.Do(`INSERT INTO readings (resource_id, version, state, due, missing_at) VALUES (?1, 1, ?2, ?3, ?4)
-			ON CONFLICT DO UPDATE SET version = version + 1, state = ?2, due = ?3, missing_at = ?4`, r.id, string(text), r.due, r.missingAt)
-	}
-	return err
+	return tx.Do(`INSERT INTO readings (resource_id, version, state, due, missing_at) VALUES (?1, 1, ?2, ?3, ?4)
+		ON CONFLICT DO UPDATE SET version = version + 1, state = ?2, due = ?3, missing_at = ?4`, r.id, store.JSON(r.readingState), r.due, r.missingAt)
 }
 
 // putReadFiles writes only the files that differ from those that were loaded, so that it undoes no Relinked.

@@ -129,13 +129,9 @@ func (c *record) setFinding(f *file, x finding) {
 // errReplaced ends the work on a record or reading that somebody else has written meanwhile.
 var errReplaced = errors.New("the copy was committed again")
 
-// view reads what is stored of one copy.
-func view[T any](ctx context.Context, s *Scrubber, read func(store.Reader, string) (T, error), id string) (v T, err error) {
-	err = s.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		v, err = read(tx, id)
-		return err
-	})
-	return v, err
+// view reads what is stored of one copy, or of one root.
+func view[T any](ctx context.Context, s *Scrubber, read func(store.Reader, string) (T, error), id string) (T, error) {
+	return store.Get(ctx, s.o.Store, func(tx store.Reader) (T, error) { return read(tx, id) })
 }
 
 // rewrite stores what change makes of a record, an empty one if there is none. change may look at the disk, so it runs outside the

@@ -53,11 +53,8 @@ func (s *Scrubber) otherNames(ctx context.Context, before, after []hashcache.Key
 		if len(ctimes) == 0 {
 			continue
 		}
-		var files []readFile
-		if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
-			files, err = selectReadFilesByCtime(tx, id, ctimes)
-			return err
-		}); err != nil {
+		files, err := store.Get(ctx, s.o.Store, func(tx store.Reader) ([]readFile, error) { return selectReadFilesByCtime(tx, id, ctimes) })
+		if err != nil {
 			return nil, err
 		}
 		for _, f := range files {

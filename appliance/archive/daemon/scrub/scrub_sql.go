@@ -1,7 +1,6 @@
 package scrub
 
 import (
-	"encoding/json"
 	"math"
 	"slices"
 	"time"
@@ -51,10 +50,8 @@ func putFiles(tx *store.Tx, c *record) error {
 		slices.SortFunc(c.files, byPath)
 	}
 	for i, part := range slices.Collect(slices.Chunk(c.files, size)) {
-		text, err := json.Marshal(part)
-		if err == nil {
-			err = tx.Do(`INSERT INTO copy_files (resource_id, first_path, files) VALUES (?, iif(?, '', ?), ?)`, c.id, i == 0, part[0].Path, string(text))
-		}
+		err := tx.Do(`INSERT INTO copy_files (resource_id, first_path, files) VALUES (?, iif(?, '', ?), ?)`,
+			c.id, i == 0, part[0].Path, store.JSON(part))
 		if err != nil {
 			return err
 		}
@@ -90,13 +87,9 @@ func want(tx *store.Tx, id string, how urgency) error {
 
 // putCommitted stores a record in place of the one before. Its age begins anew if the job has read all of it.
 func putCommitted(tx *store.Tx, c *record, read bool) error {
-	text, err := json.Marshal(c.state)
-	if err != nil {
-		return err
-	}
-	err = tx.Do(`INSERT INTO copies (resource_id, state, aged_from) VALUES (?1, ?2, ?3)
+	err := tx.Do(`INSERT INTO copies (resource_id, state, aged_from) VALUES (?1, ?2, ?3)
 		ON CONFLICT DO UPDATE SET version = version + 1, state = ?2, retry_at = 0, aged_from = iif(?4, ?3, aged_from),
-			wanted = iif(?4 AND wanted < ?5, 0, wanted)`, c.id, string(text), tx.Now(), read, int(atOnce))
+			wanted = iif(?4 AND wanted < ?5, 0, wanted)`, c.id, store.JSON(c.state), tx.Now(), read, int(atOnce))
 	if err != nil {
 		return err
 	}
@@ -105,16 +98,12 @@ func putCommitted(tx *store.Tx, c *record, read bool) error {
 
 // updateRecord stores how far a scrub is, and fails with errReplaced if a commit has replaced the record. One that has begun stays wanted.
 func updateRecord(tx *store.Tx, c *record, how outcome) error {
-	text, err := json.Marshal(c.state)
-	if err != nil {
-		return err
-	}
 	var retryAt int64
 	if how == troubled {
 		retryAt = tx.Now().Add(lookEvery).UnixMicro()
 	}
 	res, err := tx.Exec(`UPDATE copies SET state = ?1, retry_at = ?2, wanted = iif(?3, 0, max(wanted, ?4)), aged_from = iif(?3, ?5, aged_from)
-		WHERE resource_id = ?6 AND version = ?7`, string(text), retryAt, how == ended, int(inHours), tx.Now(), c.id, c.version)
+		WHERE resource_id = ?6 AND version = ?7`, store.JSON(c.state), retryAt, how == ended, int(inHours), tx.Now(), c.id, c.version)
 	if err == nil && res.RowsAffected() == 0 {
 		return errReplaced
 	}

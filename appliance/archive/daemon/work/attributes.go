@@ -139,8 +139,5 @@ func setTime(r *beneath.Root, name string, st beneath.Stat, mtime *timestamppb.T
 	if mtime == nil || st.Mtime().Equal(mtime.AsTime()) {
 		return nil
 	}
-	if err := r.SetTime(name, mtime.AsTime()); !beneath.CannotKeep(err) {
-		return err
-	}
-	return nil
+	return unlessRefused(r.SetTime(name, mtime.AsTime()))
 }

@@ -26,10 +26,9 @@ func held(code pb.ErrorCode, message string, kv ...string) error {
 // outcome turns an error of any part below into what the engine takes: what is a *StepError, a *Held, or the end of the
 // context stays; errors with a code of the protocol keep it; everything else is left as it is and becomes INTERNAL.
 func outcome(err error) error {
-	var step *daemon.StepError
-	var hold *daemon.Held
 	switch {
-	case err == nil, errors.As(err, &step), errors.As(err, &hold), errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
+	case err == nil, errors.As(err, new(*daemon.StepError)), errors.As(err, new(*daemon.Held)),
+		errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		return err
 	case backend.CodeOf(err) != pb.ErrorCode_ERROR_CODE_INTERNAL:
 		return &daemon.StepError{Detail: backend.Detail(err), Err: err}

@@ -154,16 +154,14 @@ func described(step pb.JobStep, r *beneath.Root, rootID, name string, st beneath
 }
 
 // formers lists the entries of a step about the attributes of directories; each comes before what is below it.
-func formers(ctx context.Context, job *daemon.Job, step pb.JobStep) (list []daemon.JournalEntry, err error) {
-	err = job.Journal.List(ctx, func(e daemon.JournalEntry) bool {
-		if e.Index == thing && e.State != daemon.RolledBack {
-			if f, ok := formerIn(e); ok && f.dir {
-				list = append(list, e)
-			}
+func formers(ctx context.Context, job *daemon.Job, step pb.JobStep) ([]daemon.JournalEntry, error) {
+	return journaled(ctx, job, func(e daemon.JournalEntry) bool {
+		if e.Index != thing || e.State == daemon.RolledBack {
+			return false
 		}
-		return true
+		f, ok := formerIn(e)
+		return ok && f.dir
 	}, step)
-	return list, err
 }
 
 // visit calls fn for the entries whose names still have their inodes. An entry without an inode is about a directory that is

@@ -344,11 +344,10 @@ func (w *Worker) trash(ctx context.Context, t *daemon.Task, r *beneath.Root, sav
 	for _, d := range own {
 		dirs[d.Name] = true
 	}
-	for start := 0; start < len(files); start += batch {
+	for some := range slices.Chunk(files, batch) {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		some := files[start:min(start+batch, len(files))]
 		for i := range some {
 			f := &some[i]
 			if err := w.trashOne(ctx, t.Job, r, f, made); err != nil {

@@ -75,7 +75,7 @@ func (w *Worker) restore(ctx context.Context, t *daemon.Task) (*pb.StepEvidence,
 func (w *Worker) resume(ctx context.Context, job *daemon.Job, changed []string, copySeeds bool) (warning string, err error) {
 	if len(changed) > 0 {
 		warning = fmt.Sprintf("%s is back with its changes%s, which the copy lacks", changed[0], othersToo(len(changed)))
-		if id := job.Definition.GetSource().GetIdentity(); id.GetInfohashV1() != "" || id.GetInfohashV2() != "" {
+		if !isFolder(job) {
 			return warning + "; the torrent was not added again, because a client would overwrite them. Its torrent file stays in " +
 				w.trashPaths(job), nil
 		}

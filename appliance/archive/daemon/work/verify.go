@@ -2,7 +2,6 @@ package work
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 
@@ -381,14 +380,14 @@ func wanted(f *pb.ManifestFile) (digest [32]byte, known bool) {
 // explained adds to a mismatch that the bytes may have changed at the source: a payload that was staged or carried as a
 // hard link shares its inode (archive 9 row 18).
 func explained(err error, m *pb.TransferManifest) error {
-	var step *daemon.StepError
-	if err == nil || !errors.As(outcome(err), &step) || step.Detail.GetCode() != pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE {
+	d := detailOf(err)
+	if d.GetCode() != pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE {
 		return err
 	}
 	for _, f := range m.GetFiles() {
-		if f.GetStageMethod() == pb.MaterializeMethod_MATERIALIZE_METHOD_HARDLINK && strings.HasSuffix(step.Detail.GetDetails()["path"], f.GetPath()) {
-			return &daemon.StepError{Detail: valid.Detail(step.Detail.GetCode(), "the source changed after it was staged, or the copy did: "+
-				step.Detail.GetMessage(), "path", step.Detail.GetDetails()["path"]), Err: err}
+		if f.GetStageMethod() == pb.MaterializeMethod_MATERIALIZE_METHOD_HARDLINK && strings.HasSuffix(d.GetDetails()["path"], f.GetPath()) {
+			return &daemon.StepError{Detail: valid.Detail(d.GetCode(), "the source changed after it was staged, or the copy did: "+
+				d.GetMessage(), "path", d.GetDetails()["path"]), Err: err}
 		}
 	}
 	return err

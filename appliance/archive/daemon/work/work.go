@@ -101,28 +101,27 @@ func (w *Worker) Run(ctx context.Context, t *daemon.Task) (e *pb.StepEvidence, e
 	return e, w.advise(t, err)
 }
 
-func (w *Worker) runStep(ctx context.Context, t *daemon.Task) (e *pb.StepEvidence, err error) {
+func (w *Worker) runStep(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, error) {
 	switch step := t.Execute.GetStep(); step {
 	case pb.JobStep_JOB_STEP_STAGE:
-		e, err = w.stage(ctx, t)
+		return w.stage(ctx, t)
 	case pb.JobStep_JOB_STEP_TRANSFER:
-		e, err = w.transfer(ctx, t)
+		return w.transfer(ctx, t)
 	case pb.JobStep_JOB_STEP_MATERIALIZE:
-		e, err = w.materialize(ctx, t)
+		return w.materialize(ctx, t)
 	case pb.JobStep_JOB_STEP_VERIFY:
-		e, err = w.verify(ctx, t)
+		return w.verify(ctx, t)
 	case pb.JobStep_JOB_STEP_COMMIT:
-		e, err = w.commit(ctx, t)
+		return w.commit(ctx, t)
 	case pb.JobStep_JOB_STEP_RELEASE:
-		e, err = w.release(ctx, t)
+		return w.release(ctx, t)
 	case pb.JobStep_JOB_STEP_PURGE:
-		e, err = w.purge(ctx, t)
+		return w.purge(ctx, t)
 	case pb.JobStep_JOB_STEP_RESTORE:
-		e, err = w.restore(ctx, t)
+		return w.restore(ctx, t)
 	default:
-		err = failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, fmt.Sprintf("step %v is not known here", step))
+		return nil, failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, fmt.Sprintf("step %v is not known here", step))
 	}
-	return e, err
 }
 
 // root opens a root of the job.
