@@ -22,12 +22,7 @@ func (v *validator) sshKeys(keys []SSHKey) {
 	names := map[string]bool{}
 	for i, k := range keys {
 		at := fmt.Sprintf("ssh_key %d (%s)", i+1, k.Name)
-		if !idRule.MatchString(k.Name) {
-			v.add(at, "name %s", idText)
-		} else if names[k.Name] {
-			v.add(at, "name is taken by another key")
-		}
-		names[k.Name] = true
+		v.uniqueID(at, "name", k.Name, names, "key")
 		v.require(at+" file", k.File, "must be set: the file of the private key")
 		if k.Outbox != "" && !farPath.MatchString(k.Outbox) {
 			v.add(at+" outbox", "must be of letters, digits and / _ . + @ -, not beginning with one of the last four, got %q; for any other path "+

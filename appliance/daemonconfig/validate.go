@@ -139,12 +139,7 @@ func (v *validator) roots(c *Config) {
 	kinds := map[RootKind]int{}
 	for i, r := range c.Roots {
 		at := fmt.Sprintf("root %d (%s)", i+1, r.ID)
-		if !idRule.MatchString(r.ID) {
-			v.add(at, "id %s", idText)
-		} else if ids[r.ID] {
-			v.add(at, "id is taken by another root")
-		}
-		ids[r.ID] = true
+		v.uniqueID(at, "id", r.ID, ids, "root")
 		if r.Kind != Content && r.Kind != Receive && r.Kind != Outbox {
 			v.add(at, "kind must be one of content, receive, outbox, got %q", string(r.Kind))
 		}
@@ -177,14 +172,19 @@ func (v *validator) roots(c *Config) {
 	markers := map[string]bool{}
 	for i, s := range c.Shared {
 		at := fmt.Sprintf("shared %d (%s)", i+1, s.Marker)
-		if !idRule.MatchString(s.Marker) {
-			v.add(at, "marker %s", idText)
-		} else if markers[s.Marker] {
-			v.add(at, "marker is taken by another entry")
-		}
-		markers[s.Marker] = true
+		v.uniqueID(at, "marker", s.Marker, markers, "entry")
 		v.require(at+" path", s.Path, "must be set")
 	}
+}
+
+// uniqueID checks the field that tells an item of a list from the others, and adds its value to those taken.
+func (v *validator) uniqueID(at, field, id string, taken map[string]bool, item string) {
+	if !idRule.MatchString(id) {
+		v.add(at, "%s %s", field, idText)
+	} else if taken[id] {
+		v.add(at, "%s is taken by another %s", field, item)
+	}
+	taken[id] = true
 }
 
 // inside reports whether one of the paths is the other or lies below it.

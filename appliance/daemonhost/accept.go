@@ -79,7 +79,7 @@ func accept(c *daemonconfig.Config, r daemonconfig.Root, empty bool, mark markFu
 	if err != nil {
 		return was, err
 	}
-	bare, err := isEmpty(dir)
+	bare, err := dir.IsEmpty("")
 	if err = errors.Join(err, dir.Close()); err != nil {
 		return was, err
 	}

@@ -95,15 +95,9 @@ func sweep(root *beneath.Root) error {
 		if e.Type != 0 || !strings.HasPrefix(e.Name, beneath.ControlDir+"-tmp-") {
 			return nil
 		}
-		if err := root.Unlink(dir + "/" + e.Name); err != nil && !beneath.IsNotFound(err) {
-			return err
-		}
-		return nil
+		return beneath.IgnoreNotFound(root.Unlink(dir + "/" + e.Name))
 	})
-	if beneath.IsNotFound(err) {
-		return nil
-	}
-	return err
+	return beneath.IgnoreNotFound(err)
 }
 
 // cannotStart asks the kernel whether the library takes files. A probe file would wake the client that watches it.

@@ -3,6 +3,7 @@
 package daemonhost
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -63,13 +64,12 @@ type Options struct {
 
 // Host is one daemon. Close frees what is open and may be called more than once.
 type Host struct {
-	o      Options
-	log    zerolog.Logger
-	date   *date.Clock // also in o.Clock
-	db     *store.DB
-	rsync  *rsync.Client
-	status *statusServer
-	fatal  chan error
+	o     Options
+	log   zerolog.Logger
+	date  *date.Clock // also in o.Clock
+	db    *store.DB
+	rsync *rsync.Client
+	fatal chan error
 
 	diskDoubt  chan struct{}      // has the disks checked now
 	diskChecks chan chan struct{} // the same; the channel is closed afterwards, unless a disk is back
@@ -229,10 +229,7 @@ func (h *Host) backend() (*plain.Backend, error) {
 func (h *Host) worker(content backend.Backend, p *pb.Publishing) *work.Worker {
 	c := h.o.Config
 	o := publishOptions(p)
-	rate := c.Work.WriteRate.Bytes()
-	if rate == 0 {
-		rate = c.Work.ReadRate.Bytes()
-	}
+	rate := cmp.Or(c.Work.WriteRate.Bytes(), c.Work.ReadRate.Bytes())
 	return work.New(work.Options{Name: c.Name, Carriers: h.carriers(), Roots: h.roots, Backend: content, Clock: h.o.Clock, Cache: h.hashCache(),
 		Read: copyfile.NewBucket(h.o.Clock, c.Work.ReadRate.Bytes()), ReadRate: c.Work.ReadRate.Bytes(), Write: copyfile.NewBucket(h.o.Clock, rate),
 		FileMode: o.FileMode, DirMode: o.DirMode, Group: o.Group, StartsWhole: c.Backend.LibraryDir != "", Reached: h.o.Reached,
@@ -321,11 +318,11 @@ func (h *Host) fail(err error) {
 func (h *Host) Run(ctx context.Context, ready func()) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	var err error
-	if h.status, err = serveStatus(filepath.Join(h.o.Config.DataDir, SocketFile), h.readStatus, func() { cancel(nil) }); err != nil {
+	status, err := serveStatus(filepath.Join(h.o.Config.DataDir, SocketFile), h.readStatus, func() { cancel(nil) })
+	if err != nil {
 		return err
 	}
-	defer h.status.close()
+	defer status.close()
 	if err := h.db.Started(); err != nil {
 		return err
 	}

@@ -4,12 +4,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/files/beneath"
@@ -160,24 +158,10 @@ func mayStayReadOnly(c *daemonconfig.Config, o opened, err error) bool {
 
 // refuseEmptyReadOnly refuses what a mount point without its disk looks like to a daemon that is not root.
 func refuseEmptyReadOnly(dir *beneath.Root) error {
-	empty, err := isEmpty(dir)
+	empty, err := dir.IsEmpty("")
 	if empty {
 		return &beneath.Error{Code: beneath.Unavailable, Op: beneath.OpVerify,
 			Err: errors.New("the directory is empty and read-only; mount its file system, or let the daemon write there")}
 	}
 	return err
-}
-
-// isEmpty reports a directory without any name but the daemon's own.
-func isEmpty(dir *beneath.Root) (bool, error) {
-	err := dir.ReadDir("", func(e beneath.Entry) error {
-		if strings.HasPrefix(e.Name, beneath.ControlDir) {
-			return nil
-		}
-		return io.EOF
-	})
-	if err == io.EOF {
-		return false, nil
-	}
-	return err == nil, err
 }

@@ -135,7 +135,7 @@ func orAbsent(path string, dir *beneath.Root, err error) *beneath.Root {
 func remedy(c *daemonconfig.Config, o opened, err error) error {
 	switch {
 	case errors.Is(err, beneath.ErrNoOwner):
-		if empty, _ := isEmpty(o.dir); empty {
+		if empty, _ := o.dir.IsEmpty(""); empty {
 			return fmt.Errorf("%w; mount it, or if this is its new, empty disk, run: %s", err, acceptCommand(c, o))
 		}
 		return fmt.Errorf("%w; %s; mount it, or if another program has removed %s, mark the root again: %s",
@@ -153,7 +153,7 @@ func acceptCommand(c *daemonconfig.Config, o opened) string {
 		return acceptDestinationCommand(c)
 	}
 	command := "signalbox daemon accept " + o.ID
-	if empty, _ := isEmpty(o.dir); empty {
+	if empty, _ := o.dir.IsEmpty(""); empty {
 		command += " --empty"
 	}
 	return command + " --config " + human.ShellWord(cmp.Or(c.File(), "FILE"))

@@ -105,21 +105,16 @@ func (r *roots) leftovers(at map[string]bool) []Leftover {
 
 // forgottenTrash lists the trash that a daemon with the status does not know.
 func (r *roots) forgottenTrash(s Status) []Leftover {
-	return r.find(func(root *beneath.Root, each func(id, name string) error) error {
-		return layout.Trashes(root, func(id, name string) error {
-			if s.knowsTrash(id) || ofRefresh(root, id) {
-				return nil
-			}
-			return each(id, name)
-		})
-	})
+	return r.findTrash(func(root *beneath.Root, job string) bool { return !s.knowsTrash(job) && !ofRefresh(root, job) })
 }
 
 // oldVersions lists the trash of refreshes.
-func (r *roots) oldVersions() []Leftover {
+func (r *roots) oldVersions() []Leftover { return r.findTrash(ofRefresh) }
+
+func (r *roots) findTrash(wanted func(root *beneath.Root, job string) bool) []Leftover {
 	return r.find(func(root *beneath.Root, each func(id, name string) error) error {
 		return layout.Trashes(root, func(id, name string) error {
-			if !ofRefresh(root, id) {
+			if !wanted(root, id) {
 				return nil
 			}
 			return each(id, name)

@@ -195,8 +195,5 @@ func (k *withWays) Remove(_ context.Context, p RouteProbe, _ bool) error {
 	if err != nil {
 		return err
 	}
-	if err := dir.Unlink(probeName(p.Route)); err != nil && !beneath.IsNotFound(err) {
-		return err
-	}
-	return nil
+	return beneath.IgnoreNotFound(dir.Unlink(probeName(p.Route)))
 }

@@ -198,14 +198,7 @@ func (c *checkout) retire(path string, st *beneath.Stat, e *Entry) error {
 			return c.relink(other, otherStat, func() error { return c.unlink(path) })
 		}
 	}
-	to, err := c.moveInto(c.retired, path, func(to string) error {
-		_, err := c.move(path, to, st, stamped{Hash: e.Hash})
-		return err
-	})
-	if err == nil {
-		c.recordMove(path, to, e.Hash)
-	}
-	return err
+	return c.moveContent(path, st, e.Hash, c.retired, path)
 }
 
 // moveAside keeps what another program has written. st is nil for a directory.

@@ -240,14 +240,7 @@ func (s *session) shelveFile(area, path string, e *Entry) error {
 	if err := s.root.SetTime(from, e.Mtime()); err != nil && !beneath.CannotKeep(err) {
 		return err
 	}
-	to, err := s.moveInto(area, path, func(to string) error {
-		_, err := s.move(from, to, st, stamped{Hash: e.Hash})
-		return err
-	})
-	if err == nil {
-		s.recordMove(from, to, e.Hash)
-	}
-	return err
+	return s.moveContent(from, st, e.Hash, area, path)
 }
 
 // removeEmptyDirs removes the directories below one of ours that hold no file, and reports whether nothing is left in it.

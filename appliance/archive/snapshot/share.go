@@ -33,14 +33,11 @@ func (n neighbours) isShared(path string) bool {
 
 func (d destination) readClaims() (pathSet, error) {
 	text, err := d.disk.ReadFile(d.claimsFile, maxRecordBytes)
-	if beneath.IsNotFound(err) {
-		err = nil
-	}
 	claims := pathSet{}
 	for line := range strings.Lines(string(text)) {
 		claims.add(strings.TrimSuffix(line, "\n"))
 	}
-	return claims, err
+	return claims, beneath.IgnoreNotFound(err)
 }
 
 // shownPaths returns the paths that the plain copy has.

@@ -196,13 +196,25 @@ func (w *workdir) moveInto(area, path string, move func(to string) error) (to st
 	return to, move(to)
 }
 
+// moveContent moves a file into an area under a path, and keeps track of its content.
+func (w *workdir) moveContent(from string, st *beneath.Stat, h Hash, area, path string) error {
+	to, err := w.moveInto(area, path, func(to string) error {
+		_, err := w.move(from, to, st, stamped{Hash: h})
+		return err
+	})
+	if err == nil {
+		w.recordMove(from, to, h)
+	}
+	return err
+}
+
 // flush makes the changes of names durable.
 func (w *workdir) flush() error {
 	dirty := w.dirty
 	w.dirty = nil
 	if flusher := w.root.FlusherFor("", len(dirty)); flusher != nil {
 		defer flusher.Close()
-		if mounts, _, err := w.root.Mounts(); err == nil && len(mounts) == 0 {
+		if mounts, err := w.root.Mounts(); err == nil && len(mounts) == 0 {
 			return flusher.Flush()
 		}
 	}

@@ -100,7 +100,7 @@ func New(o Options) (*Backend, error) {
 
 // Describe implements backend.Backend.
 func (b *Backend) Describe(ctx context.Context) (backend.Description, error) {
-	if err := b.verifyRoots(); err != nil {
+	if err := disk.VerifyRoots(b.o.Roots); err != nil {
 		return backend.Description{}, err
 	}
 	a, err := b.ask(ctx)
@@ -115,15 +115,6 @@ func (b *Backend) Describe(ctx context.Context) (backend.Description, error) {
 	}
 	d.Capabilities = append(d.Capabilities, archive.CapVerifyPieces)
 	return d, nil
-}
-
-func (b *Backend) verifyRoots() error {
-	for _, r := range b.o.Roots {
-		if err := r.Dir.Verify(); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // ask has the client tell about itself.

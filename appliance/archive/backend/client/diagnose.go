@@ -5,16 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"path"
 	"slices"
-	"strings"
 
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/disk"
 	"signalbox/appliance/archive/files/beneath"
-	"signalbox/appliance/archive/files/pathrule"
 )
 
 // Topic is what a finding is about.
@@ -154,15 +151,10 @@ func (b *Backend) diagnoseFolders(f *findings, a *About, list []Torrent) {
 			continue
 		}
 		root, _ := disk.FindRoot(b.o.Roots, at.RootID)
-		err = root.Dir.ReadDir(at.Dir, func(e beneath.Entry) error {
-			if strings.HasPrefix(e.Name, pathrule.ControlDir) {
-				return nil
-			}
-			return io.EOF
-		})
+		empty, err := root.Dir.IsEmpty(at.Dir)
 		state := "is empty"
 		switch {
-		case errors.Is(err, io.EOF), err == nil && holds[dir] == 0:
+		case err == nil && (!empty || holds[dir] == 0):
 			continue
 		case beneath.IsNotFound(err):
 			state = "is missing"

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/disk"
 	"signalbox/appliance/archive/files/torrent"
 )
 
@@ -36,7 +37,7 @@ func (b *Backend) tracked(ctx context.Context) ([]Torrent, error) {
 
 // FindResources implements backend.Finder.
 func (b *Backend) FindResources(ctx context.Context, w backend.Wanted) (*backend.Listing, error) {
-	if err := b.verifyRoots(); err != nil {
+	if err := disk.VerifyRoots(b.o.Roots); err != nil {
 		return nil, err
 	}
 	a, err := b.told(ctx)

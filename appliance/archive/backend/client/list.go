@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/content"
+	"signalbox/appliance/archive/backend/disk"
 	"signalbox/appliance/archive/files/torrent"
 )
 
@@ -41,7 +42,7 @@ func (b *Backend) ListResources(ctx context.Context) (*backend.Listing, error) {
 		return nil, err
 	}
 	defer unlock()
-	if err := b.verifyRoots(); err != nil {
+	if err := disk.VerifyRoots(b.o.Roots); err != nil {
 		return nil, err
 	}
 	a, err := b.told(ctx)

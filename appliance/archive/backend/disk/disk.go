@@ -37,6 +37,16 @@ func CheckRoots(roots []Root) error {
 	return nil
 }
 
+// VerifyRoots fails if a root is not the directory that was opened any more.
+func VerifyRoots(roots []Root) error {
+	for _, r := range roots {
+		if err := r.Dir.Verify(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // FindRoot fails with PATH_UNMAPPED.
 func FindRoot(roots []Root, id string) (Root, error) {
 	for _, r := range roots {

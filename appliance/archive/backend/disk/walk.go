@@ -17,8 +17,5 @@ func Walk(ctx context.Context, r *beneath.Root, name string, each func(name stri
 	case err == nil:
 		each(name, st)
 	}
-	if beneath.IsNotFound(err) {
-		return nil
-	}
-	return err
+	return beneath.IgnoreNotFound(err)
 }

@@ -313,10 +313,7 @@ func (b *Backend) entryFiles(r *resource) []entryFile {
 
 func (b *Backend) trashFile(r *resource, e entryFile, id, job string) error {
 	if _, err := e.dir.Lstat(e.name); err != nil {
-		if beneath.IsNotFound(err) {
-			return nil
-		}
-		return err
+		return beneath.IgnoreNotFound(err)
 	}
 	// The name ends differently, so that nothing that watches a directory takes it for a torrent file.
 	base := disk.EntryPrefix(id) + e.from.String() + "-" + path.Base(e.name)

@@ -31,6 +31,7 @@
 package plain
 
 import (
+	"cmp"
 	"context"
 	"io/fs"
 	"sync"
@@ -118,12 +119,8 @@ func New(o Options) (*Backend, error) {
 	if o.QuietTime <= 0 {
 		o.QuietTime = defaultQuiet
 	}
-	if o.SearchDepth == 0 {
-		o.SearchDepth = defaultDepth
-	}
-	if o.LibraryMode == 0 {
-		o.LibraryMode = 0o600
-	}
+	o.SearchDepth = cmp.Or(o.SearchDepth, defaultDepth)
+	o.LibraryMode = cmp.Or(o.LibraryMode, 0o600)
 	if o.proven == nil {
 		o.proven = func() {}
 	}
@@ -143,10 +140,8 @@ func (b *Backend) Describe(context.Context) (backend.Description, error) {
 }
 
 func (b *Backend) verifyRoots() error {
-	for _, r := range b.o.Roots {
-		if err := r.Dir.Verify(); err != nil {
-			return err
-		}
+	if err := disk.VerifyRoots(b.o.Roots); err != nil {
+		return err
 	}
 	for _, d := range []*beneath.Root{b.o.Metainfo, b.o.Library} {
 		if d == nil {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"path"
+	"slices"
 	"sort"
 	"strings"
 	"sync"
@@ -136,12 +137,7 @@ func (t *torrentRef) sidecar() *Sidecar {
 }
 
 func (t *torrentRef) inLibrary() bool {
-	for _, f := range t.files {
-		if f.from == fromLibrary {
-			return true
-		}
-	}
-	return t.active
+	return t.active || slices.ContainsFunc(t.files, func(f *torrentFile) bool { return f.from == fromLibrary })
 }
 
 // found is what the torrent directories hold.

@@ -91,12 +91,8 @@ func (d *Decoder) Offset() int { return d.pos }
 // Slice returns the exact bytes between two offsets, not copied.
 func (d *Decoder) Slice(from, to int) []byte { return d.data[from:to:to] }
 
-// Fail records a rule broken by the value that begins at offset, for callers that check more than the syntax.
+// Fail records a rule broken by the value that begins at offset. Callers use it to check more than the syntax.
 func (d *Decoder) Fail(offset int, rule string) error {
-	return d.fail(offset, rule)
-}
-
-func (d *Decoder) fail(offset int, rule string) error {
 	if d.err == nil {
 		d.err = &Error{Offset: offset, Rule: rule}
 	}
@@ -116,7 +112,7 @@ func (d *Decoder) Kind() (Kind, error) {
 		return 0, d.err
 	}
 	if d.pos >= len(d.data) {
-		return 0, d.fail(d.pos, "unexpected end")
+		return 0, d.Fail(d.pos, "unexpected end")
 	}
 	switch c := d.data[d.pos]; {
 	case c == 'i':
@@ -128,7 +124,7 @@ func (d *Decoder) Kind() (Kind, error) {
 	case c >= '0' && c <= '9':
 		return String, nil
 	}
-	return 0, d.fail(d.pos, "no value begins here")
+	return 0, d.Fail(d.pos, "no value begins here")
 }
 
 func (d *Decoder) want(k Kind, rule string) error {
@@ -137,7 +133,7 @@ func (d *Decoder) want(k Kind, rule string) error {
 		return err
 	}
 	if got != k {
-		return d.fail(d.pos, rule)
+		return d.Fail(d.pos, rule)
 	}
 	return nil
 }
@@ -154,12 +150,12 @@ func (d *Decoder) Int() (int64, error) {
 	}
 	magnitude, next, ok := d.digits(p)
 	if !ok || next >= len(d.data) || d.data[next] != 'e' {
-		return 0, d.fail(start, "an integer is malformed")
+		return 0, d.Fail(start, "an integer is malformed")
 	}
 	const minMagnitude = uint64(1) << 63
 	switch {
 	case negative && (magnitude == 0 || magnitude > minMagnitude), !negative && magnitude >= minMagnitude:
-		return 0, d.fail(start, "an integer is out of range or not in its shortest form")
+		return 0, d.Fail(start, "an integer is out of range or not in its shortest form")
 	}
 	d.pos = next + 1
 	if negative {
@@ -191,11 +187,11 @@ func (d *Decoder) Bytes() ([]byte, error) {
 	}
 	n, p, ok := d.digits(d.pos)
 	if !ok || p >= len(d.data) || d.data[p] != ':' {
-		return nil, d.fail(d.pos, "a string length is malformed")
+		return nil, d.Fail(d.pos, "a string length is malformed")
 	}
 	p++
 	if n > uint64(len(d.data)-p) {
-		return nil, d.fail(d.pos, "a string is longer than the input")
+		return nil, d.Fail(d.pos, "a string is longer than the input")
 	}
 	end := p + int(n)
 	d.pos = end
@@ -237,7 +233,7 @@ func (d *Decoder) Dict(value func(key []byte) error) error {
 	d.Unsorted = true
 	slices.SortFunc(keys, bytes.Compare)
 	if len(slices.CompactFunc(keys, bytes.Equal)) < len(keys) {
-		return d.fail(start, "a dictionary key is repeated")
+		return d.Fail(start, "a dictionary key is repeated")
 	}
 	return nil
 }
@@ -251,7 +247,7 @@ func (d *Decoder) container(item func() error) error {
 	d.pos++
 	for {
 		if d.pos >= len(d.data) {
-			return d.fail(d.pos, "unexpected end")
+			return d.Fail(d.pos, "unexpected end")
 		}
 		if d.data[d.pos] == 'e' {
 			d.pos++
@@ -311,7 +307,7 @@ func (d *Decoder) End() error {
 		return d.err
 	}
 	if d.pos != len(d.data) {
-		return d.fail(d.pos, "data after the value")
+		return d.Fail(d.pos, "data after the value")
 	}
 	return nil
 }

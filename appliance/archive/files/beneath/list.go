@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"io"
 	"io/fs"
+	"strings"
 	"time"
 	"unsafe"
 
@@ -105,6 +107,20 @@ func parseEntry(b []byte) (Entry, int) {
 	return e, size
 }
 
+// IsEmpty reports a directory without any name but the daemon's own.
+func (r *Root) IsEmpty(name string) (bool, error) {
+	err := r.ReadDir(name, func(e Entry) error {
+		if strings.HasPrefix(e.Name, ControlDir) {
+			return nil
+		}
+		return io.EOF
+	})
+	if err == io.EOF {
+		return false, nil
+	}
+	return err == nil, err
+}
+
 const maxDepth = 256 // directories below the one that RemoveAll was given
 
 // RemoveAll removes a name and, if it is a directory, everything below it, without following links. A name that does not
@@ -113,15 +129,12 @@ const maxDepth = 256 // directories below the one that RemoveAll was given
 func (r *Root) RemoveAll(ctx context.Context, name string) error {
 	st, err := r.Lstat(name)
 	if err != nil {
-		if IsNotFound(err) {
-			return nil
-		}
-		return err
+		return IgnoreNotFound(err)
 	}
 	if st.Mode.IsDir() {
 		return r.removeDir(ctx, name, maxDepth)
 	}
-	return ignoreNotFound(r.Unlink(name))
+	return IgnoreNotFound(r.Unlink(name))
 }
 
 func (r *Root) removeDir(ctx context.Context, name string, depth int) error {
@@ -135,10 +148,10 @@ func (r *Root) removeDir(ctx context.Context, name string, depth int) error {
 		if e.Type.IsDir() {
 			return r.removeDir(ctx, name+"/"+e.Name, depth-1)
 		}
-		return ignoreNotFound(r.Unlink(name + "/" + e.Name))
+		return IgnoreNotFound(r.Unlink(name + "/" + e.Name))
 	})
 	if err != nil {
-		return ignoreNotFound(err)
+		return IgnoreNotFound(err)
 	}
 	return r.removeEmptied(ctx, name)
 }
@@ -151,7 +164,7 @@ func (r *Root) removeEmptied(ctx context.Context, name string) error {
 	for n := 0; ; n++ {
 		err := r.Rmdir(name)
 		if CodeOf(err) != PathConflict || n == retries {
-			return ignoreNotFound(err)
+			return IgnoreNotFound(err)
 		}
 		if !loop.Sleep(ctx, clock.System(), pauses.Delay(n)) {
 			return ctx.Err()
@@ -159,7 +172,8 @@ func (r *Root) removeEmptied(ctx context.Context, name string) error {
 	}
 }
 
-func ignoreNotFound(err error) error {
+// IgnoreNotFound drops the error of a name that does not exist.
+func IgnoreNotFound(err error) error {
 	if IsNotFound(err) {
 		return nil
 	}

@@ -15,27 +15,17 @@ import (
 	"signalbox/appliance/archive/files/pathrule"
 )
 
-// Mounts lists the mount points below the root, by their names in it, and those of the branches of its mergerfs pool, by
-// their absolute paths. It reads the mount table, because device numbers do not show bind mounts. Without /proc it finds none.
-func (r *Root) Mounts() (inside, branches []string, err error) {
+// Mounts lists the mount points below the root, by their names in it. It reads the mount table, because device numbers do not show
+// bind mounts. Without /proc it finds none.
+func (r *Root) Mounts() (inside []string, err error) {
 	table, err := readMountTable()
-	if err != nil {
-		return nil, nil, err
-	}
 	top := resolvedDir(r.dir)
-	pool := filepath.SplitList(r.poolOption("srcmounts"))
-	for i := range pool {
-		pool[i] = resolvedDir(pool[i])
-	}
 	for _, point := range mountPoints(table) {
 		if name, ok := strings.CutPrefix(point, top); ok {
 			inside = append(inside, pathrule.Spell(name))
 		}
-		if slices.ContainsFunc(pool, func(branch string) bool { return strings.HasPrefix(branch, point+"/") }) {
-			branches = append(branches, pathrule.Spell(point))
-		}
 	}
-	return inside, branches, nil
+	return inside, err
 }
 
 // resolvedDir is a directory as the mount table names it, with a slash at the end.

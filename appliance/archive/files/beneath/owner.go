@@ -212,7 +212,7 @@ func (r *Root) writeFile(name string, content []byte, rename func(temp, name str
 		err = rename(temp, name)
 	}
 	if err != nil {
-		return errors.Join(err, ignoreNotFound(r.Unlink(temp)))
+		return errors.Join(err, IgnoreNotFound(r.Unlink(temp)))
 	}
 	_, err = r.SyncDir(path.Dir(name))
 	return err

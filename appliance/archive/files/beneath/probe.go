@@ -85,7 +85,7 @@ func (r *Root) probe(ctx context.Context) (m *Measured, err error) {
 		}
 		if clean == nil && len(made) > 0 {
 			if e := r.Rmdir(ControlDir); CodeOf(e) != PathConflict { // somebody else may use it by now
-				clean = ignoreNotFound(e)
+				clean = IgnoreNotFound(e)
 			}
 		}
 		if err = errors.Join(err, clean); err != nil {
@@ -124,7 +124,7 @@ func (r *Root) removeStaleProbes(ctx context.Context, own string) error {
 		}
 		st, err := r.Lstat(name)
 		if err != nil || now.MtimeNS-st.MtimeNS < probeStale.Nanoseconds() {
-			return ignoreNotFound(err)
+			return IgnoreNotFound(err)
 		}
 		return r.RemoveAll(ctx, name)
 	})
@@ -155,7 +155,7 @@ func (p *prober) sees(name string) (bool, error) {
 	if refusesName(err) {
 		return false, nil
 	}
-	return false, ignoreNotFound(err)
+	return false, IgnoreNotFound(err)
 }
 
 // lists reports whether a listing shows exactly this name.

@@ -85,16 +85,12 @@ func (l *Listing) Add(e *pb.FileEntry) {
 	switch e.GetKind() {
 	case pb.FileKind_FILE_KIND_UNCARRIED:
 		l.Skipped = append(l.Skipped, Skip{f.Path, e.GetNote(), e.GetBusy()})
-		return
 	case pb.FileKind_FILE_KIND_DIRECTORY:
 		l.Directories = append(l.Directories, f.Path)
-		return
 	case pb.FileKind_FILE_KIND_SYMLINK, pb.FileKind_FILE_KIND_REGULAR:
 		l.Blind = l.Blind || isBlind
-	default:
-		return
+		l.Files = append(l.Files, f)
 	}
-	l.Files = append(l.Files, f)
 }
 
 // LinkDigest is the digest of a symbolic link with this text.

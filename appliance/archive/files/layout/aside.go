@@ -102,8 +102,5 @@ func list(root *beneath.Root, dir string, each func(name string) error) error {
 		}
 		return each(e.Name)
 	})
-	if beneath.IsNotFound(err) {
-		return nil
-	}
-	return err
+	return beneath.IgnoreNotFound(err)
 }

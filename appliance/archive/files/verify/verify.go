@@ -242,8 +242,7 @@ func (c *Content) asked(i int) bool {
 
 // readFailed names the file. An error of beneath already does, and has its own code.
 func readFailed(path string, err error) error {
-	var own *beneath.Error
-	if errors.As(err, &own) || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
+	if errors.As(err, new(*beneath.Error)) || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
 	return fault.Wrap(fault.Internal, err, "the file %s cannot be read", path).With("error_code", "READ_ERROR").With("path", path)
