@@ -24,12 +24,10 @@ func agentSlots(tx store.Reader, projectNo, agentNo int64, after SlotKey, limit 
 	}
 	return store.List(tx, func(row *store.Row) (w AgentWorker, err error) {
 		var started time.Time
-		if err := row.Scan(&w.ID, &w.AgentID, &w.ProjectID, &w.WorkerID, &w.Role, &w.Framework, &w.PID, &started,
-			&w.State, &w.LastSeenAt, &w.LastConnectAt, &w.CreatedAt, &w.UpdatedAt, &w.no); err != nil {
-			return w, err
-		}
+		err = row.Scan(&w.ID, &w.AgentID, &w.ProjectID, &w.WorkerID, &w.Role, &w.Framework, &w.PID, &started,
+			&w.State, &w.LastSeenAt, &w.LastConnectAt, &w.CreatedAt, &w.UpdatedAt, &w.no)
 		w.StartedAt = store.TimeOrNil(started)
-		return w, nil
+		return w, err
 	}, query+` AND (? OR (w.state = 'online', w.last_connect_at, w.agent_worker_no) < (?, ?, ?))
 		ORDER BY w.state = 'online' DESC, w.last_connect_at DESC, w.agent_worker_no DESC LIMIT ?`,
 		key, after.No == 0, after.Online, after.ConnectedAt, after.No, limit)

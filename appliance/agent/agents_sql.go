@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/google/uuid"
@@ -22,60 +23,37 @@ const FromAgents = ` FROM agents a JOIN projects p ON p.project_no = a.project_n
 const inActiveProject = ` AND agents.revoked_at IS NULL AND EXISTS
 	(SELECT 1 FROM projects p WHERE p.project_no = agents.project_no AND p.is_active = 1)`
 
-// agentRow is where an agent's columns are scanned to.
-type agentRow struct {
-	a                            Agent
-	engines, schedulers, caps    string
-	features                     *string
-	seen, connect, revoked, made time.Time
-}
-
-func (r *agentRow) dest() []any {
-	a := &r.a
-	return []any{&a.No, &a.ID, &a.ProjectNo, &a.ProjectID, &a.Name, &a.ProtocolVersion, &a.FrameworkAdapter,
-		&r.engines, &r.schedulers, &r.caps, &a.State, &a.Host, &a.AgentVersion,
-		&r.features, &r.seen, &r.connect, &r.revoked, &r.made}
-}
-
-func (r *agentRow) agent() (Agent, error) {
-	a := &r.a
-	a.LastSeenAt, a.LastConnectAt, a.RevokedAt, a.CreatedAt = store.TimeOrNil(r.seen), store.TimeOrNil(r.connect), store.TimeOrNil(r.revoked), r.made
-	if r.features != nil {
-		if err := store.FromJSON(*r.features, &a.RuntimeFeatures); err != nil {
-			return Agent{}, err
-		}
+// scanAgent reads agentColumns, and the columns after them into more.
+func scanAgent(row *store.Row, more ...any) (a Agent, err error) {
+	var raw struct {
+		engines, schedulers, caps string
+		features                  *string
+		seen, connect, revoked    time.Time
 	}
-	for _, c := range []struct {
-		text string
-		into any
-	}{{r.engines, &a.EngineAdapters}, {r.schedulers, &a.SchedulerAdapters}, {r.caps, &a.Capabilities}} {
-		if err := store.FromJSON(c.text, c.into); err != nil {
-			return Agent{}, err
-		}
+	err = row.Scan(append([]any{&a.No, &a.ID, &a.ProjectNo, &a.ProjectID, &a.Name, &a.ProtocolVersion, &a.FrameworkAdapter,
+		&raw.engines, &raw.schedulers, &raw.caps, &a.State, &a.Host, &a.AgentVersion,
+		&raw.features, &raw.seen, &raw.connect, &raw.revoked, &a.CreatedAt}, more...)...)
+	if err == nil && raw.features != nil {
+		err = store.FromJSON(*raw.features, &a.RuntimeFeatures)
 	}
-	return *a, nil
+	if err != nil {
+		return Agent{}, err
+	}
+	a.LastSeenAt, a.LastConnectAt, a.RevokedAt = store.TimeOrNil(raw.seen), store.TimeOrNil(raw.connect), store.TimeOrNil(raw.revoked)
+	err = cmp.Or(store.FromJSON(raw.engines, &a.EngineAdapters), store.FromJSON(raw.schedulers, &a.SchedulerAdapters),
+		store.FromJSON(raw.caps, &a.Capabilities))
+	return a, err
 }
 
 func queryAgents(tx store.Reader, query string, args ...any) ([]Agent, error) {
-	return store.List(tx, func(row *store.Row) (Agent, error) {
-		var r agentRow
-		if err := row.Scan(r.dest()...); err != nil {
-			return Agent{}, err
-		}
-		return r.agent()
-	}, query, args...)
+	return store.List(tx, func(row *store.Row) (Agent, error) { return scanAgent(row) }, query, args...)
 }
 
 // agentByTokenHash finds an agent, also a revoked one, and its project.
 func agentByTokenHash(tx store.Reader, hash string) (Agent, access.Project, error) {
-	var a agentRow
 	var p access.ProjectRow
-	err := tx.QueryRow(`SELECT `+agentColumns+`, `+access.ProjectColumns+FromAgents+
-		` WHERE a.token_hash = ?`, hash).Scan(append(a.dest(), p.Dest()...)...)
-	if err != nil {
-		return Agent{}, access.Project{}, err
-	}
-	found, err := a.agent()
+	row := tx.QueryRow(`SELECT `+agentColumns+`, `+access.ProjectColumns+FromAgents+` WHERE a.token_hash = ?`, hash)
+	found, err := scanAgent(row, p.Dest()...)
 	if err != nil {
 		return Agent{}, access.Project{}, err
 	}
@@ -85,13 +63,7 @@ func agentByTokenHash(tx store.Reader, hash string) (Agent, access.Project, erro
 
 // AgentByID finds an agent of the project, also when it is revoked.
 func AgentByID(tx store.Reader, projectNo int64, id uuid.UUID) (Agent, error) {
-	var a agentRow
-	err := tx.QueryRow(`SELECT `+agentColumns+FromAgents+` WHERE a.id = ? AND a.project_no = ?`, id, projectNo).
-		Scan(a.dest()...)
-	if err != nil {
-		return Agent{}, err
-	}
-	return a.agent()
+	return scanAgent(tx.QueryRow(`SELECT `+agentColumns+FromAgents+` WHERE a.id = ? AND a.project_no = ?`, id, projectNo))
 }
 
 // agentNameTaken reports whether a live agent of the project has the name.

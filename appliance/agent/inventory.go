@@ -46,11 +46,7 @@ func (i Inventory) equal(other Inventory) bool {
 // SyncInventory stores what the agent's connections offer, after one has come or gone. Without a connection, the stored inventory
 // stays. It compares again after each write, because other connections come and go meanwhile.
 func (d *Directory) SyncInventory(ctx context.Context, p Peer, connected func() (Inventory, bool)) error {
-	var a Agent
-	err := d.st.View(ctx, func(tx store.Reader) (err error) {
-		a, err = AgentByID(tx, p.ProjectNo, p.AgentID)
-		return err
-	})
+	a, err := store.Get(ctx, d.st, func(tx store.Reader) (Agent, error) { return AgentByID(tx, p.ProjectNo, p.AgentID) })
 	for stored := (Inventory{a.EngineAdapters, a.SchedulerAdapters, a.Capabilities}); err == nil; {
 		live, ok := connected()
 		if !ok || live.equal(stored) {

@@ -111,52 +111,30 @@ func (d *Directory) revoke(tx *store.Tx, who access.Principal, a Agent, action s
 
 // ListAgents returns the agents of the project by name, the live ones or all.
 func (d *Directory) ListAgents(ctx context.Context, projectNo int64, includeRevoked bool) ([]Agent, error) {
-	var out []Agent
-	err := d.st.View(ctx, func(tx store.Reader) (err error) {
-		out, err = ListAgents(tx, projectNo, includeRevoked)
-		return err
-	})
-	return out, err
+	return store.Get(ctx, d.st, func(tx store.Reader) ([]Agent, error) { return ListAgents(tx, projectNo, includeRevoked) })
 }
 
 // GetAgent finds an agent of the project, also when it is revoked.
 func (d *Directory) GetAgent(ctx context.Context, projectNo int64, id uuid.UUID) (Agent, error) {
-	var a Agent
-	err := d.st.View(ctx, func(tx store.Reader) (err error) {
-		a, err = AgentByID(tx, projectNo, id)
-		return fault.Named(err, "agent")
-	})
-	return a, err
+	a, err := store.Get(ctx, d.st, func(tx store.Reader) (Agent, error) { return AgentByID(tx, projectNo, id) })
+	return a, fault.Named(err, "agent")
 }
 
 // CountAgents counts the live agents of all projects.
 func (d *Directory) CountAgents(ctx context.Context) (AgentCounts, error) {
-	var c AgentCounts
-	err := d.st.View(ctx, func(tx store.Reader) (err error) {
-		c, err = countAgents(tx)
-		return err
-	})
-	return c, err
+	return store.Get(ctx, d.st, countAgents)
 }
 
 // AgentWorkers returns a page of the worker slots of one agent, or of all live agents of the project for uuid.Nil: those online
 // first, then the latest connected (agents B.5).
 func (d *Directory) AgentWorkers(ctx context.Context, projectNo int64, id uuid.UUID, after SlotKey, limit int) ([]AgentWorker, error) {
-	var out []AgentWorker
-	err := d.st.View(ctx, func(tx store.Reader) error {
-		var no int64
-		if id != uuid.Nil {
-			a, err := AgentByID(tx, projectNo, id)
-			if err != nil {
-				return fault.Named(err, "agent")
-			}
-			no = a.No
-		}
-		var err error
-		out, err = agentSlots(tx, projectNo, no, after, limit)
-		return err
-	})
-	return out, err
+	read := func(tx store.Reader, agentNo int64) ([]AgentWorker, error) {
+		return agentSlots(tx, projectNo, agentNo, after, limit)
+	}
+	if id == uuid.Nil {
+		return store.Get(ctx, d.st, func(tx store.Reader) ([]AgentWorker, error) { return read(tx, 0) })
+	}
+	return ofAgent(ctx, d, projectNo, id, read)
 }
 
 // AgentHealth returns up to limit status samples of an agent, newest first.

@@ -2,9 +2,13 @@ package agent
 
 import (
 	"cmp"
+	"context"
 	"time"
 
 	"github.com/google/uuid"
+
+	"signalbox/appliance/access"
+	"signalbox/store"
 )
 
 // Page asks for one page of a list, newest first.
@@ -55,3 +59,16 @@ type Cursor struct {
 
 // IsZero reports whether the cursor is the beginning.
 func (c Cursor) IsZero() bool { return c.ID == uuid.Nil && c.At.IsZero() }
+
+// ResolvePrefix returns the ids that start with the hex digits of prefix, at most 10; none for what is not a prefix (see
+// access.IDRange). between lists the project's ids in [from, to].
+func ResolvePrefix(ctx context.Context, st store.Lane, projectNo int64, prefix string,
+	between func(tx store.Reader, projectNo int64, from, to uuid.UUID, limit int) ([]uuid.UUID, error)) ([]uuid.UUID, error) {
+	from, to, ok := access.IDRange(prefix)
+	if !ok {
+		return nil, nil
+	}
+	return store.Get(ctx, st, func(tx store.Reader) ([]uuid.UUID, error) {
+		return between(tx, projectNo, from, to, access.MaxResolved)
+	})
+}

@@ -28,7 +28,6 @@ type Field struct {
 	Default  string // JSON stored when the field is absent or null; "" leaves it out
 	Min, Max int64  // characters of a string, value of an integer; Max 0: no bound
 	Pattern  string // regular expression the whole string must match; "" none
-	NotSent  bool   // an input of ours that the agent is not given
 	Doc      string
 }
 
@@ -128,7 +127,7 @@ var table = []Spec{
 		Capability: "purge_queue", Doc: "delete every message of a queue",
 		Fields: []Field{fieldQueue,
 			{Name: "confirm_token", Kind: KindString, Default: "null", Min: 1, Max: 128, Doc: "confirmation bound to the observed depth"},
-			{Name: "observed_depth", Kind: KindInt, Max: 1<<53 - 1, NotSent: true, Doc: "depth you saw: the confirmation is computed from it"},
+			{Name: "observed_depth", Kind: KindInt, Max: 1<<53 - 1, Doc: "depth you saw: the confirmation is computed from it"},
 			{Name: "force", Kind: KindBool, Default: "false", Doc: "purge whatever the depth is"},
 			fieldAnyOf}},
 	{Name: "restart_worker", TargetType: "worker", TargetField: "worker_name", Route: "restart-worker", Role: access.Operator,

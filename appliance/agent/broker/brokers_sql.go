@@ -22,13 +22,9 @@ type layoutColumn struct {
 }
 
 func scanBroker(row *store.Row) (b Broker, err error) {
-	var kind, layout string
-	if err := row.Scan(&b.ID, &b.ProjectNo, &b.Engine, &kind, &b.Target, &b.sealed, &layout, &b.revision, &b.CheckedAt, &b.Error, &b.Warning,
-		&b.FailingSince, &b.Alerted, &b.CreatedAt, &b.UpdatedAt, &b.Events, &b.Control, &b.projectID, &b.active); err != nil {
-		return b, err
-	}
-	b.Kind = Kind(kind)
-	err = store.FromJSON(layout, &layoutColumn{&b.Layout, &b.Intake, &b.NeverRead})
+	layout := store.JSON(&layoutColumn{&b.Layout, &b.Intake, &b.NeverRead})
+	err = row.Scan(&b.ID, &b.ProjectNo, &b.Engine, &b.Kind, &b.Target, &b.sealed, layout, &b.revision, &b.CheckedAt, &b.Error, &b.Warning,
+		&b.FailingSince, &b.Alerted, &b.CreatedAt, &b.UpdatedAt, &b.Events, &b.Control, &b.projectID, &b.active)
 	return b, err
 }
 

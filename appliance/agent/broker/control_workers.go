@@ -168,10 +168,8 @@ func lacksTheTask(refusal string) bool { return refusal == "unknown task" }
 
 // cancelTask needs the answer of the worker that runs the task or, if none does, of every one that may take it.
 func (c *control) cancelTask(ctx context.Context, m Mailbox, p payload) command.Outcome {
-	var runsOn string
-	err := c.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		runsOn, err = command.RunningOn(tx, c.broker.ProjectNo, p.TaskID)
-		return err
+	runsOn, err := store.Get(ctx, c.o.Store, func(tx store.Reader) (string, error) {
+		return command.RunningOn(tx, c.broker.ProjectNo, p.TaskID)
 	})
 	if err != nil {
 		c.o.Trouble("read the task of a cancel", err)

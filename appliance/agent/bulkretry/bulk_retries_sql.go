@@ -41,7 +41,7 @@ const sqlBulkNamed = sqlBulkTask + ` WHERE t.project_no = ? AND t.engine = ? AND
 func bulkRetryCandidates(tx store.Reader, projectNo int64, f Filter, ids []uuid.UUID) (list []Task, err error) {
 	for _, id := range ids {
 		text, args := bulkCandidateQuery(projectNo, f, id)
-		found, err := bulkTasks(tx, text, args...)
+		found, err := store.All(tx, scanTask, text, args...)
 		if err != nil {
 			return nil, err
 		}
@@ -52,11 +52,8 @@ func bulkRetryCandidates(tx store.Reader, projectNo int64, f Filter, ids []uuid.
 
 // TaskNamed finds the tasks with an id of an engine.
 func TaskNamed(tx store.Reader, projectNo int64, engine, taskID string) (t Task, found bool, err error) {
-	list, err := bulkTasks(tx, sqlBulkNamed, projectNo, engine, taskID)
-	if err != nil || len(list) == 0 {
-		return t, false, err
-	}
-	return list[0], true, nil
+	t, err = scanTask(tx.QueryRow(sqlBulkNamed, projectNo, engine, taskID))
+	return t, err == nil, store.NoRowIsZero(err)
 }
 
 // workKey is a digest of a task's name and arguments; zero if those are not known.
@@ -88,16 +85,12 @@ func WitnessOf(tx store.Reader, projectNo int64, engine, taskID string) (id uuid
 	return last.AgentID, err
 }
 
-func bulkTasks(tx store.Reader, text string, args ...any) ([]Task, error) {
-	return store.All(tx, func(row *store.Row) (t Task, err error) {
-		var finished time.Time
-		columns := t.Terms.Columns(&t.ID, &t.Engine, &t.TaskID, &t.Name, &t.Queue, &t.State, &t.CreatedAt, &t.activeAt, &finished)
-		if err := row.Scan(t.Retries.Columns(columns...)...); err != nil {
-			return t, err
-		}
-		t.FinishedAt = store.TimeOrNil(finished)
-		return t, nil
-	}, text, args...)
+func scanTask(row *store.Row) (t Task, err error) {
+	var finished time.Time
+	columns := t.Terms.Columns(&t.ID, &t.Engine, &t.TaskID, &t.Name, &t.Queue, &t.State, &t.CreatedAt, &t.activeAt, &finished)
+	err = row.Scan(t.Retries.Columns(columns...)...)
+	t.FinishedAt = store.TimeOrNil(finished)
+	return t, err
 }
 
 const sqlBulkRetry = `SELECT b.bulk_retry_no, coalesce(b.command_no, 0), b.project_no, coalesce(b.agent_no, 0), a.id, b.engine, b.filter,
@@ -107,14 +100,12 @@ const sqlBulkRetry = `SELECT b.bulk_retry_no, coalesce(b.command_no, 0), b.proje
 	FROM bulk_retries b LEFT JOIN agents a ON a.agent_no = b.agent_no`
 
 func scanBulkRetry(row *store.Row) (b BulkRetry, err error) {
-	var id uuid.NullUUID
 	var ended, paused time.Time
 	var filter string
-	err = row.Scan(&b.No, &b.CommandNo, &b.ProjectNo, &b.AgentNo, &id, &b.Engine, &filter, &b.Request, &b.Total, &b.Completed, &b.Failed,
+	err = row.Scan(&b.No, &b.CommandNo, &b.ProjectNo, &b.AgentNo, &b.AgentID, &b.Engine, &filter, &b.Request, &b.Total, &b.Completed, &b.Failed,
 		&b.TimedOut, &b.Refused, &b.Cancelled, &b.IsOpen, &b.WaitReason, &b.CreatedAt, &ended, &b.InFlight, &paused, &b.RecordedArguments,
 		&b.Unconfirmed)
-	b.PausedAt = store.TimeOrNil(paused)
-	b.Filter, b.EndedAt, b.AgentID = json.RawMessage(filter), store.TimeOrNil(ended), id.UUID
+	b.Filter, b.EndedAt, b.PausedAt = json.RawMessage(filter), store.TimeOrNil(ended), store.TimeOrNil(paused)
 	return b, err
 }
 
@@ -177,11 +168,10 @@ const sqlBulkRow = `SELECT t.bulk_retry_no, t.position, t.task_id, t.task_name, 
 	LEFT JOIN agents a ON a.agent_no = c.agent_no`
 
 func scanBulkRow(row *store.Row) (t TaskRow, err error) {
-	var command, agentID uuid.NullUUID
 	var issued, ended time.Time
-	err = row.Scan(&t.BulkRetryNo, &t.Position, &t.TaskID, &t.TaskName, &t.CommandNo, &command, &agentID, &t.Status, &t.Late, &t.Error, &issued,
-		&ended, &t.LacksArguments, &t.Unconfirmed, &t.NewTaskID, &t.NewTaskState)
-	t.CommandID, t.AgentID, t.IssuedAt, t.EndedAt = command.UUID, agentID.UUID, store.TimeOrNil(issued), store.TimeOrNil(ended)
+	err = row.Scan(&t.BulkRetryNo, &t.Position, &t.TaskID, &t.TaskName, &t.CommandNo, &t.CommandID, &t.AgentID, &t.Status, &t.Late, &t.Error,
+		&issued, &ended, &t.LacksArguments, &t.Unconfirmed, &t.NewTaskID, &t.NewTaskState)
+	t.IssuedAt, t.EndedAt = store.TimeOrNil(issued), store.TimeOrNil(ended)
 	return t, err
 }
 

@@ -3,7 +3,6 @@ package bulkretry
 import (
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/task/retry"
-	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/store"
@@ -26,11 +25,8 @@ func (s *Service) CommandAnswered(tx *store.Tx, cmd command.Command, success boo
 		return nil
 	}
 	row, err := bulkRetryTaskOf(tx, cmd.No)
-	if fault.Is(err, fault.NotFound) || err == nil && row.Status != TimedOut {
-		return nil
-	}
-	if err != nil {
-		return err
+	if err != nil || row.Status != TimedOut {
+		return store.NoRowIsZero(err)
 	}
 	text := command.TimeoutError + "; it later reported that it had retried the task"
 	if !success {
@@ -50,11 +46,8 @@ const maxError = 1024
 // childEnded settles the task of a child. A child whose time was over before anybody took it leaves its task waiting.
 func (s *Service) childEnded(tx *store.Tx, cmd command.Command) error {
 	row, err := bulkRetryTaskOf(tx, cmd.No)
-	if fault.Is(err, fault.NotFound) || err == nil && row.Status != Issued {
-		return nil
-	}
-	if err != nil {
-		return err
+	if err != nil || row.Status != Issued {
+		return store.NoRowIsZero(err)
 	}
 	row.Error = cmd.Error
 	switch cmd.Status {
@@ -114,11 +107,8 @@ func (s *Service) childEnded(tx *store.Tx, cmd command.Command) error {
 // given up, and the parent's result counts.
 func (s *Service) parentEnded(tx *store.Tx, cmd command.Command) error {
 	b, err := bulkRetryOf(tx, cmd.No)
-	if fault.Is(err, fault.NotFound) {
-		return nil
-	}
 	if err != nil {
-		return err
+		return store.NoRowIsZero(err)
 	}
 	reason := "never sent to an agent: the bulk retry " + endedAs(cmd.Status)
 	if cmd.OnHold {

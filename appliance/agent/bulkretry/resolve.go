@@ -2,6 +2,7 @@ package bulkretry
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -160,9 +161,7 @@ func (u *unresolved) add(id, reason string) {
 func (s *Service) resolveIDs(ctx context.Context, r Request) (tasks []Task, err error) {
 	var bad unresolved
 	seen := map[uuid.UUID]bool{} // two forms of one id are one task
-	for ids := r.Filter.TaskIDs; len(ids) > 0; {
-		page := ids[:min(len(ids), readSlice)]
-		ids = ids[len(page):]
+	for page := range slices.Chunk(r.Filter.TaskIDs, readSlice) {
 		err := s.st.View(ctx, func(tx store.Reader) error {
 			for _, id := range page {
 				t, reason, err := resolveID(tx, r, id)

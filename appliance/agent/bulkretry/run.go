@@ -64,11 +64,10 @@ func (s *Service) turn(ctx context.Context) (next time.Time, err error) {
 // eachOpen visits the open bulk retries, oldest first and outside any transaction.
 func (s *Service) eachOpen(ctx context.Context, visit func(Open) error) error {
 	for above := int64(0); ; {
-		var list []Open
-		if err := s.st.View(ctx, func(tx store.Reader) (err error) {
-			list, err = bulkRetriesOpen(tx, above, s.opts.ScanBatch)
-			return err
-		}); err != nil {
+		list, err := store.Get(ctx, s.st, func(tx store.Reader) ([]Open, error) {
+			return bulkRetriesOpen(tx, above, s.opts.ScanBatch)
+		})
+		if err != nil {
 			return err
 		}
 		for _, o := range list {
@@ -137,11 +136,7 @@ func (s *Service) settle(ctx context.Context, no int64, change func(*store.Tx, B
 }
 
 func (s *Service) read(ctx context.Context, no int64) (b BulkRetry, err error) {
-	err = s.st.View(ctx, func(tx store.Reader) error {
-		b, err = withParent(tx, no)
-		return err
-	})
-	return b, err
+	return store.Get(ctx, s.st, func(tx store.Reader) (BulkRetry, error) { return withParent(tx, no) })
 }
 
 func withParent(tx store.Reader, no int64) (BulkRetry, error) {
@@ -159,7 +154,7 @@ func (s *Service) targets(ctx context.Context, b *BulkRetry) (targets []command.
 	active := false
 	var server command.Agent
 	err = s.st.View(ctx, func(tx store.Reader) error {
-		project, err := command.SelectProject(tx, b.ProjectNo, "")
+		project, err := command.SelectProject(tx, b.ProjectNo)
 		if active = project.Active; err == nil && b.Engine == engine.Celery {
 			server, err = command.SelectServer(tx, b.ProjectNo)
 		}

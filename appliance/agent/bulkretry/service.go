@@ -138,11 +138,7 @@ func (s *Service) Cancel(ctx context.Context, p access.Principal, projectNo int6
 
 // Counts returns how much is open, over all projects.
 func (s *Service) Counts(ctx context.Context) (n OpenCounts, err error) {
-	err = s.st.View(ctx, func(tx store.Reader) error {
-		n, err = bulkRetryCounts(tx)
-		return err
-	})
-	return n, err
+	return store.Get(ctx, s.st, bulkRetryCounts)
 }
 
 // result is the result of a parent: how its tasks ended.

@@ -99,9 +99,8 @@ func (s *Service) Start(ctx context.Context, p access.Principal, r Request) (Sta
 	}
 	if len(tasks) > 0 {
 		plan.Engine = tasks[0].Engine
-		err := s.st.View(ctx, func(tx store.Reader) (err error) {
-			plan.Doubts.Unseen, err = retry.UnseenWarning(tx, r.ProjectNo, plan.Engine)
-			return err
+		plan.Doubts.Unseen, err = store.Get(ctx, s.st, func(tx store.Reader) (string, error) {
+			return retry.UnseenWarning(tx, r.ProjectNo, plan.Engine)
 		})
 		if err != nil {
 			return Started{}, err
@@ -148,11 +147,9 @@ func (s *Service) argumentOutlook(ctx context.Context, r Request, tasks []Task) 
 	if len(tasks) == 0 {
 		return o, nil
 	}
-	err = s.st.View(ctx, func(tx store.Reader) (err error) {
-		o, err = command.OutlookOfArguments(tx, r.ProjectNo, tasks[0].Engine, idsOf(tasks), r.RecordedArguments)
-		return err
+	return store.Get(ctx, s.st, func(tx store.Reader) (command.ArgumentOutlook, error) {
+		return command.OutlookOfArguments(tx, r.ProjectNo, tasks[0].Engine, idsOf(tasks), r.RecordedArguments)
 	})
-	return o, err
 }
 
 // repeated finds the bulk retry of an idempotency key.
@@ -170,11 +167,8 @@ func underKey(tx store.Reader, r Request) (b BulkRetry, ok bool, err error) {
 		return b, false, nil
 	}
 	cmd, err := command.ByKey(tx, r.ProjectNo, *r.IdempotencyKey)
-	if fault.Is(err, fault.NotFound) {
-		return b, false, nil
-	}
 	if err != nil {
-		return b, false, err
+		return b, false, store.NoRowIsZero(err)
 	}
 	b, err = bulkRetryOf(tx, cmd.No)
 	if err != nil && !fault.Is(err, fault.NotFound) {
@@ -192,10 +186,8 @@ func (s *Service) named(ctx context.Context, r Request) (*command.Agent, error) 
 	if r.AgentID == uuid.Nil {
 		return nil, nil
 	}
-	var a command.Agent
-	err := s.st.View(ctx, func(tx store.Reader) (err error) {
-		a, err = command.SelectAgent(tx, r.ProjectNo, r.AgentID)
-		return err
+	a, err := store.Get(ctx, s.st, func(tx store.Reader) (command.Agent, error) {
+		return command.SelectAgent(tx, r.ProjectNo, r.AgentID)
 	})
 	if fault.Is(err, fault.NotFound) || err == nil && a.RevokedAt != nil {
 		return nil, fault.New(fault.NotFound, "agent not found")
@@ -299,7 +291,7 @@ func wrapStart(err error) error {
 
 // open gives a bulk retry its parent.
 func (s *Service) open(tx *store.Tx, p access.Principal, r Request, b *BulkRetry, no int64, chosen resolved) error {
-	project, err := command.SelectProject(tx, r.ProjectNo, "")
+	project, err := command.SelectProject(tx, r.ProjectNo)
 	if err == nil && !project.Active {
 		err = fault.New(fault.NotFound, "project not found")
 	}

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"signalbox/appliance/agent"
-	"signalbox/appliance/kit/fault"
+	"signalbox/store"
 )
 
 // Supply issues the children that are due and that a session with the retry contracts of these engines could take. A session
@@ -34,11 +34,8 @@ func (s *Service) supply(ctx context.Context, no int64, p agent.Peer, engines []
 		s.swept.Store(true)
 	}
 	b, err := s.read(ctx, no)
-	if fault.Is(err, fault.NotFound) {
-		return nil
-	}
 	if err != nil {
-		return err
+		return store.NoRowIsZero(err)
 	}
 	covered := slices.Contains(engines, b.Engine) && (b.AgentNo == 0 || b.AgentNo == p.AgentNo)
 	if covered && b.Waiting() > 0 && b.InFlight < s.opts.MaxInFlight {

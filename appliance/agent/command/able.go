@@ -32,11 +32,7 @@ type Standing struct {
 // over a WebSocket, others that reported it, and last those that report nothing, as long-poll agents do
 // (agents E.5, F.8). Those whose sessions are all silent follow, and then those that cannot take it, each with the reason.
 func (c *Commands) Able(ctx context.Context, projectNo int64, action, engine string) (list []Standing, err error) {
-	err = c.st.View(ctx, func(tx store.Reader) error {
-		list, err = c.AbleIn(tx, projectNo, action, engine)
-		return err
-	})
-	return list, err
+	return store.Get(ctx, c.st, func(tx store.Reader) ([]Standing, error) { return c.AbleIn(tx, projectNo, action, engine) })
 }
 
 // AbleIn is Able inside the caller's transaction.

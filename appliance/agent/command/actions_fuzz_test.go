@@ -47,10 +47,10 @@ func FuzzIssueBodies(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !d.matches(Command{Action: d.spec.Name, TargetType: d.targetType, TargetID: d.targetID, Payload: payload}, payload, Agent{}) {
+		if !d.matches(Command{Action: d.spec.Name, TargetType: d.spec.TargetType, TargetID: d.targetID, Payload: payload}, payload, Agent{}) {
 			t.Fatal("a request differs from itself")
 		}
-		sent, err := WirePayload(Command{Action: r.Action, TargetType: d.targetType, TargetID: d.targetID, Payload: payload}, 60)
+		sent, err := WirePayload(Command{Action: r.Action, TargetType: d.spec.TargetType, TargetID: d.targetID, Payload: payload}, 60)
 		if err != nil {
 			t.Fatal(err)
 		}

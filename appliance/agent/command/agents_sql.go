@@ -10,13 +10,9 @@ import (
 	"signalbox/store"
 )
 
-// SelectProject finds a project by number, or by slug when no is 0. Archived projects are found too.
-func SelectProject(tx store.Reader, no int64, slug string) (p Project, err error) {
-	where, key := `project_no = ?`, any(no)
-	if no == 0 {
-		where, key = `slug = ?`, slug
-	}
-	err = tx.QueryRow(`SELECT project_no, id, is_active FROM projects WHERE `+where, key).Scan(&p.No, &p.ID, &p.Active)
+// SelectProject finds a project, also when it is archived.
+func SelectProject(tx store.Reader, no int64) (p Project, err error) {
+	err = tx.QueryRow(`SELECT project_no, id, is_active FROM projects WHERE project_no = ?`, no).Scan(&p.No, &p.ID, &p.Active)
 	return p, err
 }
 
@@ -36,13 +32,17 @@ func agentByNo(tx store.Reader, agentNo int64) (Agent, error) {
 	return queryAgent(tx, `a.agent_no = ?`, agentNo)
 }
 
+const selectFromAgents = `SELECT a.agent_no, a.id, a.name, a.project_no, p.id, p.is_active, a.state, ` + agent.SQLLastSeen + `,
+	a.last_connect_at, a.revoked_at, a.engine_adapters, a.scheduler_adapters, a.capabilities, a.is_stream` + agent.FromAgents
+
 func queryAgent(tx store.Reader, where string, args ...any) (Agent, error) {
-	var a Agent
+	return scanAgent(tx.QueryRow(selectFromAgents+` WHERE `+where, args...))
+}
+
+func scanAgent(row *store.Row) (a Agent, err error) {
 	var seen, connected, revoked time.Time
-	err := tx.QueryRow(`SELECT a.agent_no, a.id, a.name, a.project_no, p.id, p.is_active, a.state, `+agent.SQLLastSeen+`,
-		a.last_connect_at, a.revoked_at, a.engine_adapters, a.scheduler_adapters, a.capabilities, a.is_stream`+agent.FromAgents+` WHERE `+where, args...).
-		Scan(&a.No, &a.ID, &a.Name, &a.ProjectNo, &a.ProjectID, &a.ProjectActive, &a.State, &seen, &connected, &revoked,
-			store.JSON(&a.Engines), store.JSON(&a.Schedulers), store.JSON(&a.Capabilities), &a.IsServer)
+	err = row.Scan(&a.No, &a.ID, &a.Name, &a.ProjectNo, &a.ProjectID, &a.ProjectActive, &a.State, &seen, &connected, &revoked,
+		store.JSON(&a.Engines), store.JSON(&a.Schedulers), store.JSON(&a.Capabilities), &a.IsServer)
 	a.LastSeenAt, a.LastConnectAt, a.RevokedAt = store.TimeOrNil(seen), store.TimeOrNil(connected), store.TimeOrNil(revoked)
 	return a, err
 }
@@ -56,12 +56,11 @@ func agentAlive(tx store.Reader, agentNo int64) (revoked, archived bool, err err
 
 // workersLackTask reports whether the agent's online workers list their tasks, and none has the task's name or has received the task.
 func workersLackTask(tx store.Reader, a Agent, engine, taskID string) (lacks bool, err error) {
-	err = tx.QueryRow(`SELECT max(known.value = t.name OR w.name IS t.worker_name) IS 0 FROM tasks t
+	return store.Scalar[bool](tx, `SELECT max(known.value = t.name OR w.name IS t.worker_name) IS 0 FROM tasks t
 		CROSS JOIN agent_workers s ON s.agent_no = ?1 CROSS JOIN workers w ON w.project_no = t.project_no AND w.slot_no = s.agent_worker_no
 		CROSS JOIN json_each(w.report, '$.tasks') known
 		WHERE t.project_no = ?2 AND t.engine = ?3 AND t.task_id = ?4 AND s.state = 'online' AND w.state = 'online' AND w.engine = t.engine`,
-		a.No, a.ProjectNo, engine, taskID).Scan(&lacks)
-	return lacks, err
+		a.No, a.ProjectNo, engine, taskID)
 }
 
 // selectTask finds what a retry tells the agent of the task it retries.
@@ -83,19 +82,7 @@ func holdsArguments(text *string, empty string) bool {
 
 // selectAgents lists the agents of a project that are not revoked, by name.
 func selectAgents(tx store.Reader, projectNo int64) ([]Agent, error) {
-	nos, err := store.Column[int64](tx, `SELECT agent_no FROM agents WHERE project_no = ? AND revoked_at IS NULL ORDER BY name`, projectNo)
-	if err != nil {
-		return nil, err
-	}
-	out := make([]Agent, 0, len(nos))
-	for _, no := range nos {
-		a, err := agentByNo(tx, no)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, a)
-	}
-	return out, nil
+	return store.List(tx, scanAgent, selectFromAgents+` WHERE a.project_no = ? AND a.revoked_at IS NULL ORDER BY a.name`, projectNo)
 }
 
 // bulkOfCommand finds the bulk retry that a command is the parent or a child of; the zero value when there is none.

@@ -152,11 +152,8 @@ func (c *Commands) claimAll(ctx context.Context, p agent.Peer, r ClaimRequest, r
 // eligible any more, or when the peer uses another project's broker.
 func (c *Commands) claim(tx *store.Tx, p agent.Peer, no int64) (cl Claimed, ok bool, err error) {
 	cmd, err := ByNo(tx, no)
-	if fault.Is(err, fault.NotFound) {
-		return Claimed{}, false, nil
-	}
 	if err != nil {
-		return Claimed{}, false, err
+		return Claimed{}, false, store.NoRowIsZero(err)
 	}
 	return c.claimAsRead(tx, p, cmd)
 }

@@ -39,11 +39,6 @@ type Presence interface {
 	Sessions(agentID uuid.UUID) []SessionInfo
 }
 
-// AuditAppender writes an audit row inside the caller's transaction; *audit.Log is one.
-type AuditAppender interface {
-	Append(tx *store.Tx, e audit.Entry) error
-}
-
 // Observer counts what commands do. Methods are called after the commit and must not block.
 type Observer interface {
 	// CommandIssued counts new commands.
@@ -77,7 +72,7 @@ type Options struct {
 type Commands struct {
 	st       store.Lane
 	presence Presence
-	log      AuditAppender
+	log      *audit.Log
 	hub      *wake.Hub
 	opts     Options
 	// deadline is what the sweep sleeps until, in Unix microseconds; 0: until something comes.
@@ -91,7 +86,7 @@ type Commands struct {
 }
 
 // New returns the service. It starts nothing.
-func New(st store.Lane, presence Presence, log AuditAppender, hub *wake.Hub, opts Options) *Commands {
+func New(st store.Lane, presence Presence, log *audit.Log, hub *wake.Hub, opts Options) *Commands {
 	if opts.Observer == nil {
 		opts.Observer = countNothing{}
 	}
@@ -161,11 +156,7 @@ func (c *Commands) record(tx *store.Tx, cmd Command, event string, detail *strin
 
 // Counts returns how many commands are open, over all projects.
 func (c *Commands) Counts(ctx context.Context) (n Counts, err error) {
-	err = c.st.View(ctx, func(tx store.Reader) error {
-		n, err = countCommands(tx)
-		return err
-	})
-	return n, err
+	return store.Get(ctx, c.st, countCommands)
 }
 
 // requeue stores that a command is pending again, and ends its open deliveries with the outcome.

@@ -66,41 +66,28 @@ func mayGetAgain(tx store.Reader, commandNo int64, session string, windowStart t
 // sqlList quotes names of our own, which hold no quotes.
 func sqlList(names []string) string { return "('" + strings.Join(names, "', '") + "')" }
 
-// commandRow is where a command's columns are scanned to.
-type commandRow struct {
-	c                            Command
-	agentID                      uuid.NullUUID
-	dispatched, acked, completed time.Time
-	timeoutSeconds               int64
-	skipped                      []byte
-}
-
-func (r *commandRow) dest() []any {
-	c := &r.c
-	return []any{&c.No, &c.ID, &c.ProjectNo, &c.ProjectID, &c.AgentNo, &r.agentID, &c.IssuedBy, &c.IssuedByName, &c.Action,
-		&c.TargetType, &c.TargetID, &c.Payload, &c.Sealed, &c.RetryEngine, &c.IdempotencyKey, &c.Status, &c.Result, &c.Error,
-		&c.IssuedAt, &r.dispatched, &r.acked, &r.completed, &c.TimeoutAt, &c.SourceIP, &c.ParentNo, &r.timeoutSeconds,
-		&c.OnHold, &r.skipped, &c.RuleName, &c.OfLostTask, &c.TaskState, &c.RetryNote, &c.WithdrewRetry, &c.TaskStarted, &c.ByServer}
-}
-
-func (r *commandRow) command() Command {
-	c := r.c
-	c.AgentID = r.agentID.UUID
-	if len(r.skipped) > 0 {
-		_ = json.Unmarshal(r.skipped, &c.Skipped) // only a report: task_retries decides what is sent
+// scanCommand reads commandColumns, and the columns after them into more.
+func scanCommand(row *store.Row, more ...any) (c Command, err error) {
+	var raw struct {
+		dispatched, acked, completed time.Time
+		timeoutSeconds               int64
+		skipped                      []byte
 	}
-	c.Timeout = time.Duration(r.timeoutSeconds) * time.Second
-	c.DispatchedAt, c.AckedAt, c.CompletedAt = store.TimeOrNil(r.dispatched), store.TimeOrNil(r.acked), store.TimeOrNil(r.completed)
-	return c
+	err = row.Scan(append([]any{&c.No, &c.ID, &c.ProjectNo, &c.ProjectID, &c.AgentNo, &c.AgentID, &c.IssuedBy, &c.IssuedByName, &c.Action,
+		&c.TargetType, &c.TargetID, &c.Payload, &c.Sealed, &c.RetryEngine, &c.IdempotencyKey, &c.Status, &c.Result, &c.Error,
+		&c.IssuedAt, &raw.dispatched, &raw.acked, &raw.completed, &c.TimeoutAt, &c.SourceIP, &c.ParentNo, &raw.timeoutSeconds,
+		&c.OnHold, &raw.skipped, &c.RuleName, &c.OfLostTask, &c.TaskState, &c.RetryNote, &c.WithdrewRetry, &c.TaskStarted,
+		&c.ByServer}, more...)...)
+	if len(raw.skipped) > 0 {
+		_ = json.Unmarshal(raw.skipped, &c.Skipped) // only a report: task_retries decides what is sent
+	}
+	c.Timeout = time.Duration(raw.timeoutSeconds) * time.Second
+	c.DispatchedAt, c.AckedAt, c.CompletedAt = store.TimeOrNil(raw.dispatched), store.TimeOrNil(raw.acked), store.TimeOrNil(raw.completed)
+	return c, err
 }
 
 func queryCommand(tx store.Reader, where string, args ...any) (Command, error) {
-	var row commandRow
-	err := tx.QueryRow(`SELECT `+commandColumns+fromCommands+` WHERE `+where, args...).Scan(row.dest()...)
-	if err != nil {
-		return Command{}, err
-	}
-	return row.command(), nil
+	return scanCommand(tx.QueryRow(`SELECT `+commandColumns+fromCommands+` WHERE `+where, args...))
 }
 
 // ByNo finds a command by its number.

@@ -174,6 +174,5 @@ func reported(v rawjson.Value, limit int) *string {
 	if !ok {
 		return nil
 	}
-	s = truncate.Runes(s, limit)
-	return &s
+	return new(truncate.Runes(s, limit))
 }

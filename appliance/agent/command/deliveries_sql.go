@@ -15,11 +15,8 @@ func selectDeliveries(tx store.Reader, commandNo int64) ([]Delivery, error) {
 		var sent, acked, finished time.Time
 		err = row.Scan(&d.No, &d.CommandNo, &d.Attempt, &d.Transport, &d.Session, &d.Worker, &d.ClaimedAt, &sent, &acked,
 			&finished, &d.Outcome, &d.Reason)
-		if err != nil {
-			return d, err
-		}
 		d.SentAt, d.AckedAt, d.FinishedAt = store.TimeOrNil(sent), store.TimeOrNil(acked), store.TimeOrNil(finished)
-		return d, nil
+		return d, err
 	}, `SELECT delivery_no, command_no, attempt, transport, session_id, worker_id, claimed_at, sent_at,
 		acked_at, finished_at, outcome, reason FROM deliveries WHERE command_no = ? ORDER BY attempt`, commandNo)
 }

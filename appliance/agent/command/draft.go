@@ -34,12 +34,11 @@ func CheckKey(key *string) error {
 
 // draft is a request that passed every check which needs no database.
 type draft struct {
-	req        IssueRequest
-	spec       *action.Spec
-	doc        *rawjson.Doc // the request's payload
-	targetType string
-	targetID   *string
-	engine     string // inferred from the target, where the payload names none
+	req      IssueRequest
+	spec     *action.Spec
+	doc      *rawjson.Doc // the request's payload
+	targetID *string
+	engine   string // inferred from the target, where the payload names none
 
 	exact   bool // see chooseMethod
 	refusal error
@@ -66,7 +65,7 @@ func newDraft(r IssueRequest) (*draft, error) {
 	if err != nil {
 		return nil, fault.Wrap(fault.Invalid, err, "payload: must be a JSON object").With("field", "payload")
 	}
-	d := &draft{req: r, spec: spec, doc: doc, targetType: spec.TargetType}
+	d := &draft{req: r, spec: spec, doc: doc}
 	if err := d.check(); err != nil {
 		doc.Release()
 		return nil, err
@@ -115,8 +114,7 @@ func (d *draft) naturalTarget() *string {
 		}
 		id = s
 	}
-	id = truncate.Runes(id, maxTargetID)
-	return &id
+	return new(truncate.Runes(id, maxTargetID))
 }
 
 // retryEngine is the engine whose retry contract the receiver must state; "" outside the retry family.
@@ -182,11 +180,8 @@ func (d *draft) describeTask(tx store.Reader, projectNo int64, set map[string][]
 	engine, _ := root.Get("engine").Str()
 	taskID, _ := root.Get("task_id").Str()
 	task, err := selectTask(tx, projectNo, engine, taskID)
-	if fault.Is(err, fault.NotFound) {
-		return nil
-	}
 	if err != nil {
-		return err
+		return store.NoRowIsZero(err)
 	}
 	for _, name := range d.derived {
 		switch name {
@@ -247,7 +242,7 @@ func filterValue(name string, v rawjson.Value) []byte {
 // is: another agent may take it over.
 func (d *draft) matches(stored Command, payload []byte, target Agent) bool {
 	switch {
-	case stored.Action != d.spec.Name || stored.TargetType != d.targetType || optional.Value(stored.TargetID) != optional.Value(d.targetID):
+	case stored.Action != d.spec.Name || stored.TargetType != d.spec.TargetType || optional.Value(stored.TargetID) != optional.Value(d.targetID):
 		return false
 	case d.spec.Name == "schedule.fire":
 		return true

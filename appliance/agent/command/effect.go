@@ -10,7 +10,6 @@ import (
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/task/records"
 	"signalbox/appliance/agent/task/retry"
-	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/rawjson"
 	"signalbox/store"
 )
@@ -93,11 +92,8 @@ func judgeCancel(tx *store.Tx, cmd Command, result rawjson.Value) (effect, error
 	}
 	engine, taskID, _ := strings.Cut(*cmd.TargetID, ":")
 	t, err := task.Select(tx, cmd.ProjectNo, engine, taskID)
-	if fault.Is(err, fault.NotFound) {
-		return effect{}, nil // most engines tell of a task only once a worker has fetched it
-	}
 	if err != nil {
-		return effect{}, err
+		return effect{}, store.NoRowIsZero(err) // most engines tell of a task only once a worker has fetched it
 	}
 	if cmd.WithdrewRetry && latestRunState(&t) == task.Failure {
 		return effect{}, nil // the agent had nothing to stop, but the cancel has kept the task from running again

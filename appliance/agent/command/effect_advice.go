@@ -41,8 +41,7 @@ func explainError(tx store.Reader, cmd Command, text *string) (*string, error) {
 func withAdvice(text *string) *string {
 	for _, a := range errorAdvice {
 		if text != nil && strings.Contains(*text, a.part) {
-			advised := *text + " (" + a.advice + ")"
-			return &advised
+			return new(*text + " (" + a.advice + ")")
 		}
 	}
 	return text

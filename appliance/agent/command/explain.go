@@ -12,7 +12,6 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/action"
 	"signalbox/appliance/kit/clock"
-	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/term"
 	"signalbox/store"
@@ -81,10 +80,7 @@ func (c *Commands) Explain(ctx context.Context, projectNo int64, id uuid.UUID) (
 			return err
 		}
 		in.agent, err = agentByNo(tx, cmd.AgentNo)
-		if fault.Is(err, fault.NotFound) { // a command without an agent
-			err = nil
-		}
-		return err
+		return store.NoRowIsZero(err) // a command may have no agent
 	})
 	if err != nil {
 		return Explanation{}, err

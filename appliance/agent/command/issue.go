@@ -25,13 +25,12 @@ import (
 
 // IssueRequest asks for a command.
 type IssueRequest struct {
-	ProjectNo   int64
-	ProjectSlug string    // used when ProjectNo is 0
-	AgentID     uuid.UUID // zero: see receiver
-	Action      string
-	TargetType  string  // "" is the action's own
-	TargetID    *string // nil: taken from the payload
-	Payload     []byte  // JSON object
+	ProjectNo  int64
+	AgentID    uuid.UUID // zero: see receiver
+	Action     string
+	TargetType string  // "" is the action's own
+	TargetID   *string // nil: taken from the payload
+	Payload    []byte  // JSON object
 	// Sealed has the real arguments of a Payload that is masked already, as that of a scheduled run is.
 	Sealed []byte
 	// IdempotencyKey makes a repeat of the request return the stored command (agents E.8).
@@ -139,7 +138,7 @@ func (c *Commands) connected(agentID uuid.UUID) bool {
 
 // admitted finds project and agent and applies the 404, 422 and 409 checks.
 func (c *Commands) admitted(tx *store.Tx, d *draft) (Agent, error) {
-	project, err := SelectProject(tx, d.req.ProjectNo, d.req.ProjectSlug)
+	project, err := SelectProject(tx, d.req.ProjectNo)
 	if err == nil && !project.Active {
 		err = fault.New(fault.NotFound, "project not found")
 	}
@@ -194,7 +193,7 @@ func (c *Commands) issue(tx *store.Tx, p access.Principal, d *draft, target Agen
 	now := tx.Now()
 	cmd := Command{ID: uuid.New(), ProjectNo: target.ProjectNo, ProjectID: target.ProjectID, AgentNo: target.No,
 		AgentID: target.ID, ByServer: target.IsServer, IssuedBy: optional.Of(truncate.Runes(p.ID, 64)), IssuedByName: issuerName(p),
-		Action: d.spec.Name, TargetType: d.targetType,
+		Action: d.spec.Name, TargetType: d.spec.TargetType,
 		TargetID: d.targetID, Payload: payload, Sealed: sealed, RetryEngine: d.retryEngine(), IdempotencyKey: d.req.IdempotencyKey,
 		ParentNo: d.req.ParentNo, Status: Pending, IssuedAt: now, Timeout: d.req.Timeout,
 		TimeoutAt: now.Add(cmp.Or(d.req.Timeout, c.opts.Timeout)), SourceIP: optional.Of(p.SourceIP)}
@@ -229,8 +228,7 @@ func (c *Commands) issue(tx *store.Tx, p access.Principal, d *draft, target Agen
 		return Issued{}, err
 	}
 	if cmd.Status == Pending && cmd.OfLostTask && !d.req.Checked {
-		taskID, _ := d.doc.Root().Get("task_id").Str()
-		if err := c.probeBefore(tx, cmd, taskID); err != nil {
+		if err := c.probeBefore(tx, cmd, stringOf(d.doc.Root().Get("task_id"))); err != nil {
 			return Issued{}, err
 		}
 	}

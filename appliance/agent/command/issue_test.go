@@ -93,7 +93,7 @@ func TestRefusedIssuesLeaveNothing(t *testing.T) {
 		{"foreign agent", r.by, func(q *command.IssueRequest) { q.AgentID = foreign.ID }, "cancel_task", cancelPayload, fault.NotFound},
 		{"revoked agent", r.by, func(q *command.IssueRequest) { q.AgentID = revoked.ID }, "cancel_task", cancelPayload, fault.NotFound},
 		{"archived project", r.by, func(q *command.IssueRequest) { q.ProjectNo, q.AgentID = archived.No, inArchived.ID }, "cancel_task", cancelPayload, fault.NotFound},
-		{"unknown project", r.by, func(q *command.IssueRequest) { q.ProjectNo, q.ProjectSlug = 0, "nowhere" }, "cancel_task", cancelPayload, fault.NotFound},
+		{"unknown project", r.by, func(q *command.IssueRequest) { q.ProjectNo = 0 }, "cancel_task", cancelPayload, fault.NotFound},
 		{"unknown action", r.by, nil, "explode", `{}`, fault.Invalid},
 		{"bad field", r.by, nil, "cancel_task", `{"engine":"celery"}`, fault.Invalid},
 		{"engine not reported", r.by, nil, "cancel_task", `{"engine":"rq","task_id":"t"}`, fault.Invalid},

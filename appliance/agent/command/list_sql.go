@@ -50,11 +50,7 @@ func listCommands(tx store.Reader, projectNo int64, f Filter, page agent.Page) (
 		q.And(`issued_at >= ?`, f.Since)
 	}
 	rows, err := store.List(tx, func(row *store.Row) (Command, error) {
-		var r commandRow
-		if err := row.Scan(r.dest()...); err != nil {
-			return Command{}, err
-		}
-		return r.command(), nil
+		return scanCommand(row)
 	}, `SELECT `+commandColumns+fromCommands+` WHERE c.command_no IN (`+q.Text(`SELECT command_no`+from)+
 		` ORDER BY command_no DESC LIMIT ?) ORDER BY c.command_no DESC`, append(q.Args, page.Limit)...)
 	return agent.StretchTo(edge, rows, page), err

@@ -6,7 +6,6 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
@@ -14,11 +13,8 @@ import (
 
 // Get returns a command of the project; NotFound when there is none.
 func (c *Commands) Get(ctx context.Context, projectNo int64, id uuid.UUID) (cmd Command, err error) {
-	err = c.st.View(ctx, func(tx store.Reader) error {
-		cmd, err = ByID(tx, projectNo, id)
-		return fault.Named(err, "command")
-	})
-	return cmd, err
+	cmd, err = store.Get(ctx, c.st, func(tx store.Reader) (Command, error) { return ByID(tx, projectNo, id) })
+	return cmd, fault.Named(err, "command")
 }
 
 // List reads a stretch of the project's commands, newest first.
@@ -26,23 +22,15 @@ func (c *Commands) List(ctx context.Context, projectNo int64, f Filter, page age
 	if f.Status != "" && !f.Status.Valid() {
 		return cmds, fault.Field("status", "must be pending, dispatched, completed, failed, timeout or cancelled")
 	}
-	err = c.st.View(ctx, func(tx store.Reader) error {
-		cmds, err = listCommands(tx, projectNo, f, page)
-		return err
+	return store.Get(ctx, c.st, func(tx store.Reader) (agent.Stretch[Command], error) {
+		return listCommands(tx, projectNo, f, page)
 	})
-	return cmds, err
 }
 
 // Resolve returns the ids of the project's commands that start with the hex digits of prefix, at most 10; none for what
 // is not a prefix (see IDRange).
-func (c *Commands) Resolve(ctx context.Context, projectNo int64, prefix string) (ids []uuid.UUID, err error) {
-	from, to, ok := access.IDRange(prefix)
-	if !ok {
-		return nil, nil
-	}
-	return store.Get(ctx, c.st, func(tx store.Reader) ([]uuid.UUID, error) {
-		return commandsWithPrefix(tx, projectNo, from, to, access.MaxResolved)
-	})
+func (c *Commands) Resolve(ctx context.Context, projectNo int64, prefix string) ([]uuid.UUID, error) {
+	return agent.ResolvePrefix(ctx, c.st, projectNo, prefix, commandsWithPrefix)
 }
 
 // Deliveries returns the delivery ledger of a command, oldest first.
@@ -96,11 +84,7 @@ const streamScan = 4096
 
 // Head returns the ends of the project's log of transitions. A stream that starts now starts after Head.
 func (c *Commands) Head(ctx context.Context, projectNo int64) (b StreamBounds, err error) {
-	err = c.st.View(ctx, func(tx store.Reader) error {
-		b, err = streamBounds(tx, projectNo)
-		return err
-	})
-	return b, err
+	return store.Get(ctx, c.st, func(tx store.Reader) (StreamBounds, error) { return streamBounds(tx, projectNo) })
 }
 
 // StreamSince returns the project's transitions after a position, oldest first, at most limit. Position 0 is the oldest

@@ -52,7 +52,7 @@ func (d *draft) isForCelery(tx store.Reader, projectNo int64) (bool, error) {
 	if named := action.Engine(d.doc.Root()); named != "" || d.targetID == nil {
 		return named == engine.Celery, nil
 	}
-	engines, err := enginesOfTarget(tx, projectNo, d.targetType, *d.targetID)
+	engines, err := enginesOfTarget(tx, projectNo, d.spec.TargetType, *d.targetID)
 	return !slices.ContainsFunc(engines, func(e string) bool { return e != engine.Celery }), err
 }
 

@@ -25,10 +25,7 @@ func lookupOwn(tx *store.Tx, p agent.Peer, frameID string) (cmd Command, ok bool
 		return Command{}, false, nil
 	}
 	cmd, err = commandOfAgent(tx, p.ProjectNo, p.AgentNo, id)
-	if fault.Is(err, fault.NotFound) {
-		return Command{}, false, nil
-	}
-	return cmd, err == nil, err
+	return cmd, err == nil, store.NoRowIsZero(err)
 }
 
 // ApplyAck records that the agent accepted a command (agents E.3, E.4), inside the Router's transaction. An ack

@@ -94,13 +94,14 @@ func (d *draft) inferEngine(tx store.Reader, a *Agent) error {
 	if len(a.Engines) < 2 || d.targetID == nil || action.Engine(d.doc.Root()) != "" {
 		return nil
 	}
-	engines, err := enginesOfTarget(tx, a.ProjectNo, d.targetType, *d.targetID)
+	engines, err := enginesOfTarget(tx, a.ProjectNo, d.spec.TargetType, *d.targetID)
 	engines = slices.DeleteFunc(engines, func(e string) bool { return !slices.Contains(a.Engines, e) })
 	switch {
 	case err != nil || len(engines) == 0:
 		return err
 	case len(engines) > 1:
-		return fault.Field("engine", "is required, because %s each have a %s named %s", strings.Join(engines, " and "), d.targetType, *d.targetID)
+		return fault.Field("engine", "is required, because %s each have a %s named %s", strings.Join(engines, " and "),
+			d.spec.TargetType, *d.targetID)
 	}
 	d.engine = engines[0]
 	return a.Offers(d.spec, d.engine)

@@ -3,6 +3,7 @@ package command
 import (
 	"github.com/google/uuid"
 
+	"signalbox/appliance/agent/task"
 	"signalbox/store"
 )
 
@@ -28,17 +29,13 @@ func selectStream(tx store.Reader, projectNo, after, upTo int64, f StreamFilter,
 	}
 	q.Equal(`t.status`, string(f.Status))
 	q.Equal(`c.action`, f.Action)
-	query := q.Text(`SELECT t.transition_no, t.command_no, t.at, t.event, t.status, t.detail, ` + commandColumns + `
+	query := q.Text(`SELECT ` + commandColumns + `, t.transition_no, t.command_no, t.at, t.event, t.status, t.detail
 FROM command_transitions t CROSS JOIN commands c ON c.command_no = t.command_no
 JOIN projects p ON p.project_no = c.project_no LEFT JOIN agents a ON a.agent_no = c.agent_no`)
 	return store.List(tx, func(row *store.Row) (StreamItem, error) {
 		var t Transition
-		var r commandRow
-		dest := append([]any{&t.No, &t.CommandNo, &t.At, &t.Event, &t.Status, &t.Detail}, r.dest()...)
-		if err := row.Scan(dest...); err != nil {
-			return StreamItem{}, err
-		}
-		return StreamItem{Transition: t, Command: r.command()}, nil
+		c, err := scanCommand(row, &t.No, &t.CommandNo, &t.At, &t.Event, &t.Status, &t.Detail)
+		return StreamItem{Transition: t, Command: c}, err
 	}, query+` ORDER BY t.transition_no LIMIT ?`, append(q.Args, limit)...)
 }
 
@@ -48,8 +45,7 @@ func streamBounds(tx store.Reader, projectNo int64) (b StreamBounds, err error) 
 	if b.Pruned, err = prunedTransitions(tx, projectNo); err != nil {
 		return b, err
 	}
-	err = store.NoRowIsZero(tx.QueryRow(`SELECT seq FROM sqlite_sequence WHERE name = 'command_transitions'`).Scan(&b.Head))
-	if err != nil {
+	if b.Head, err = task.QuerySequence(tx, "command_transitions"); err != nil {
 		return b, err
 	}
 	err = tx.QueryRow(`SELECT coalesce(min(transition_no), 0) FROM command_transitions`).Scan(&b.First)

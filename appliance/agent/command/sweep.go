@@ -53,10 +53,7 @@ func (c *Commands) expire(tx *store.Tx, no int64) error {
 func (c *Commands) NextDeadline(ctx context.Context) (at time.Time, err error) {
 	// Until the answer is known every new deadline wakes: none can fall between the read and the sleep.
 	c.deadline.Store(0)
-	err = c.st.View(ctx, func(tx store.Reader) error {
-		at, err = nextDeadline(tx)
-		return err
-	})
+	at, err = store.Get(ctx, c.st, nextDeadline)
 	if err != nil || at.IsZero() {
 		return time.Time{}, err
 	}

@@ -13,13 +13,9 @@ const celeryWorkers = ` WHERE project_no = ? AND engine = 'celery'`
 
 // selectWorker finds a Celery worker by name.
 func selectWorker(tx store.Reader, projectNo int64, name string) (w Worker, found bool, err error) {
-	var report string
 	err = tx.QueryRow(`SELECT state = 'online', coalesce(`+task.SQLReport+`, 'null') FROM workers w`+celeryWorkers+` AND name = ?`, projectNo, name).
-		Scan(&w.Online, &report)
-	if err != nil {
-		return w, false, store.NoRowIsZero(err)
-	}
-	return w, true, store.FromJSON(report, &w.Report)
+		Scan(&w.Online, store.JSON(&w.Report))
+	return w, err == nil, store.NoRowIsZero(err)
 }
 
 // selectPoolSize returns nil for a size that is not known. leaving are the processes that open commands remove, and those that agents

@@ -39,10 +39,8 @@ type trait struct {
 
 // InCommon sums up the latest failures of a group between the times of period.
 func (s *Service) InCommon(ctx context.Context, g *Group, period Filter) (c Common, err error) {
-	var traits []trait
-	err = s.st.View(ctx, func(tx store.Reader) (err error) {
-		traits, err = traitsOf(tx, g.No, period, commonAmong+1)
-		return err
+	traits, err := store.Get(ctx, s.st, func(tx store.Reader) ([]trait, error) {
+		return traitsOf(tx, g.No, period, commonAmong+1)
 	})
 	c.More = len(traits) > commonAmong
 	c.Retries = retry.Counts{}

@@ -22,11 +22,8 @@ func placeOf(path string) (place string, library bool) {
 	if rest, ok := belowStandard(path); ok {
 		return rest, true
 	}
-	dirs, name := "", path
-	if i := strings.LastIndexByte(path, '/'); i >= 0 {
-		dirs, name = path[:i], path[i+1:]
-	}
-	dir := dirs[strings.LastIndexByte(dirs, '/')+1:]
+	name, dirs := lastDir(path)
+	dir, _ := lastDir(dirs)
 	if dir == "" || dir == "." {
 		return name, false
 	}

@@ -24,8 +24,6 @@ const (
 	MaxShown = 500
 	// maxArgumentChars is how much of its task's arguments a failure shows.
 	maxArgumentChars = 200
-	// maxResolved is how many ids Resolve returns at most.
-	maxResolved = 10
 	// pruneSlice is how many rows retention removes in one transaction.
 	pruneSlice = 100
 )
@@ -97,14 +95,8 @@ func (s *Service) Show(ctx context.Context, projectNo int64, id uuid.UUID, perio
 
 // Resolve returns the ids of the project's groups that start with the hex digits of prefix, at most 10; none for what is
 // not a prefix.
-func (s *Service) Resolve(ctx context.Context, projectNo int64, prefix string) (ids []uuid.UUID, err error) {
-	from, to, ok := access.IDRange(prefix)
-	if !ok {
-		return nil, nil
-	}
-	return store.Get(ctx, s.st, func(tx store.Reader) ([]uuid.UUID, error) {
-		return failureGroupIDs(tx, projectNo, from, to, maxResolved)
-	})
+func (s *Service) Resolve(ctx context.Context, projectNo int64, prefix string) ([]uuid.UUID, error) {
+	return agent.ResolvePrefix(ctx, s.st, projectNo, prefix, failureGroupIDs)
 }
 
 // SetState sets what people think of a group, with an audit row, and returns the group. A group that has the state already

@@ -94,10 +94,7 @@ func parseTrace(text string) (t trace, ok bool) {
 // cutLine splits off the first line, without its end.
 func cutLine(text string) (line, rest string) {
 	line, rest, _ = strings.Cut(text, "\n")
-	for strings.HasSuffix(line, "\r") {
-		line = line[:len(line)-1]
-	}
-	return line, rest
+	return strings.TrimRight(line, "\r"), rest
 }
 
 // margin is the length of what stands before the text of a line: indentation, and the box of an exception group.

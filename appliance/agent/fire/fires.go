@@ -1,30 +1,17 @@
 package fire
 
 import (
-	"context"
 	"time"
 
-	"github.com/google/uuid"
-
-	"signalbox/appliance/access"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/schedule"
+	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/ops/pruning"
 	"signalbox/appliance/refusal"
 	"signalbox/store"
 )
-
-// Commands is what Fires needs of the agent plane's commands; *agent.Commands is one.
-type Commands interface {
-	// IssueIn issues a command inside the caller's transaction.
-	IssueIn(tx *store.Tx, p access.Principal, r command.IssueRequest) (command.Issued, error)
-	// CancelIn cancels a command inside the caller's transaction.
-	CancelIn(tx *store.Tx, no int64, detail string) error
-	// Explain says where a command stands.
-	Explain(ctx context.Context, projectNo int64, id uuid.UUID) (command.Explanation, error)
-}
 
 // Observer counts what becomes of fires. It is called after the commit and must not block.
 type Observer interface {
@@ -60,9 +47,9 @@ type Options struct {
 // return after COMMIT, but for StartFire and the hooks, which are part of their caller's transaction.
 type Fires struct {
 	st       store.Lane
-	cmds     Commands
+	cmds     *command.Commands
 	presence command.Presence
-	log      command.AuditAppender
+	log      *audit.Log
 	hub      *wake.Hub
 	opts     Options
 	buffer   buffer
@@ -75,7 +62,7 @@ var (
 )
 
 // New returns the service. It starts nothing: see Run. The caller registers it as a hook of the commands.
-func New(st store.Lane, cmds Commands, presence command.Presence, log command.AuditAppender, hub *wake.Hub, opts Options) *Fires {
+func New(st store.Lane, cmds *command.Commands, presence command.Presence, log *audit.Log, hub *wake.Hub, opts Options) *Fires {
 	if opts.Clock == nil {
 		opts.Clock = clock.System()
 	}

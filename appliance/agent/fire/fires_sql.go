@@ -28,46 +28,24 @@ const fromFires = ` FROM fires f JOIN schedules s ON s.schedule_no = f.schedule_
 // Fires of a schedule that was deleted go in slices; meanwhile nobody is shown them.
 const liveFires = fromFires + ` AND s.deleted_at IS NULL`
 
-// fireRow is where a fire's columns are scanned to.
-type fireRow struct {
-	f                     Fire
-	command               uuid.NullUUID
-	slot, acked, finished time.Time
-}
-
-func (r *fireRow) dest() []any {
-	f := &r.f
-	return []any{&f.No, &f.ID, &f.FireID, &f.ScheduleNo, &f.ScheduleID, &f.ScheduleName, &f.ProjectNo, &f.Engine, &f.Origin, &r.slot,
-		&f.CommandNo, &r.command, &f.Status, &f.ScheduledFor, &f.FiredAt, &r.acked, &f.LatencyMS, &r.finished,
-		&f.ErrorCode, &f.ErrorMessage, &f.OnHold, &f.Sent, &f.Unconfirmed, &f.TaskID, &f.TaskState, &f.TaskError, &f.TaskLost, &f.TaskExpired}
-}
-
-func (r *fireRow) fire() Fire {
-	f := r.f
-	if r.command.Valid {
-		f.CommandID = &r.command.UUID
+// scanFire reads fireColumns.
+func scanFire(row *store.Row) (f Fire, err error) {
+	var raw struct {
+		command               uuid.NullUUID
+		slot, acked, finished time.Time
 	}
-	f.SlotAt, f.AckedAt, f.FinishedAt = store.TimeOrNil(r.slot), store.TimeOrNil(r.acked), store.TimeOrNil(r.finished)
-	return f
+	err = row.Scan(&f.No, &f.ID, &f.FireID, &f.ScheduleNo, &f.ScheduleID, &f.ScheduleName, &f.ProjectNo, &f.Engine, &f.Origin, &raw.slot,
+		&f.CommandNo, &raw.command, &f.Status, &f.ScheduledFor, &f.FiredAt, &raw.acked, &f.LatencyMS, &raw.finished,
+		&f.ErrorCode, &f.ErrorMessage, &f.OnHold, &f.Sent, &f.Unconfirmed, &f.TaskID, &f.TaskState, &f.TaskError, &f.TaskLost, &f.TaskExpired)
+	if raw.command.Valid {
+		f.CommandID = &raw.command.UUID
+	}
+	f.SlotAt, f.AckedAt, f.FinishedAt = store.TimeOrNil(raw.slot), store.TimeOrNil(raw.acked), store.TimeOrNil(raw.finished)
+	return f, err
 }
 
 func queryFire(tx store.Reader, where string, args ...any) (Fire, error) {
-	var row fireRow
-	err := tx.QueryRow(`SELECT `+fireColumns+fromFires+` WHERE `+where, args...).Scan(row.dest()...)
-	if err != nil {
-		return Fire{}, err
-	}
-	return row.fire(), nil
-}
-
-func queryFires(tx store.Reader, query string, args ...any) ([]Fire, error) {
-	return store.List(tx, func(row *store.Row) (Fire, error) {
-		var r fireRow
-		if err := row.Scan(r.dest()...); err != nil {
-			return Fire{}, err
-		}
-		return r.fire(), nil
-	}, query, args...)
+	return scanFire(tx.QueryRow(`SELECT `+fireColumns+fromFires+` WHERE `+where, args...))
 }
 
 // fireByFireID finds a fire by what the agent de-duplicates by, over all projects.
@@ -110,7 +88,7 @@ func firesWithPrefix(tx store.Reader, projectNo int64, from, to uuid.UUID, limit
 // holds the order too.
 func selectFires(tx store.Reader, projectNo int64, f Filter, page agent.Page) ([]Fire, error) {
 	text, args := firesQuery(projectNo, f, page)
-	return queryFires(tx, text, args...)
+	return store.List(tx, scanFire, text, args...)
 }
 
 func firesQuery(projectNo int64, f Filter, page agent.Page) (string, []any) {
@@ -153,12 +131,12 @@ func firesOfSchedule(tx store.Reader, projectNo int64, schedule uuid.UUID, limit
 		projectNo).Scan(&no); err != nil {
 		return nil, err
 	}
-	return queryFires(tx, sqlFiresOfSchedule, no, limit)
+	return store.List(tx, scanFire, sqlFiresOfSchedule, no, limit)
 }
 
 // fireRuns returns the newest fires of every schedule of the project, perSchedule each and at most limit in all, newest first.
 func fireRuns(tx store.Reader, projectNo int64, perSchedule, limit int) ([]Fire, error) {
-	return queryFires(tx, sqlFireRuns, perSchedule, projectNo, limit)
+	return store.List(tx, scanFire, sqlFireRuns, perSchedule, projectNo, limit)
 }
 
 // fireTargets returns agents that may take a fire of the engine (agents G.3): first those that report the engine, the most

@@ -93,10 +93,7 @@ func fireOf(tx *store.Tx, cmd command.Command) (fire Fire, ok bool, err error) {
 		return Fire{}, false, nil
 	}
 	fire, err = fireOfCommand(tx, cmd.No)
-	if fault.Is(err, fault.NotFound) {
-		return Fire{}, false, nil
-	}
-	return fire, err == nil, err
+	return fire, err == nil, store.NoRowIsZero(err)
 }
 
 // CommandAnswered moves the fire with its agent's result, whatever has become of the command (agents E.4, G.5).

@@ -7,25 +7,18 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 
-// Limits of lists of fires (agents H.6).
-const (
-	maxRunRows  = 5000 // of one answer
-	maxResolved = 10
-)
+// maxRunRows limits the fires of one answer (agents H.6).
+const maxRunRows = 5000
 
 // Get returns a fire of the project by its fire_id; NotFound when there is none.
 func (f *Fires) Get(ctx context.Context, projectNo int64, fireID uuid.UUID) (fire Fire, err error) {
-	err = f.st.View(ctx, func(tx store.Reader) error {
-		fire, err = fireOfProject(tx, projectNo, fireID)
-		return fault.Named(err, "fire")
-	})
-	return fire, err
+	fire, err = store.Get(ctx, f.st, func(tx store.Reader) (Fire, error) { return fireOfProject(tx, projectNo, fireID) })
+	return fire, fault.Named(err, "fire")
 }
 
 // Place is the cursor of a fire: when it was fired and, in the form of an id, its number, which tells fires of one moment
@@ -44,20 +37,15 @@ func (f *Fires) List(ctx context.Context, projectNo int64, filter Filter, page a
 	if filter.Status != "" && !filter.Status.Valid() {
 		return nil, fault.Field("status", "must be pending, accepted, buffered, delivered, failed, acked_success, acked_failed or buffer_expired")
 	}
-	err = f.st.View(ctx, func(tx store.Reader) error {
-		fires, err = selectFires(tx, projectNo, filter, page)
-		return err
-	})
-	return fires, err
+	return store.Get(ctx, f.st, func(tx store.Reader) ([]Fire, error) { return selectFires(tx, projectNo, filter, page) })
 }
 
 // OfSchedule returns the newest fires of a schedule, newest first; NotFound when the project has no such schedule.
 func (f *Fires) OfSchedule(ctx context.Context, projectNo int64, schedule uuid.UUID, limit int) (fires []Fire, err error) {
-	err = f.st.View(ctx, func(tx store.Reader) error {
-		fires, err = firesOfSchedule(tx, projectNo, schedule, limit)
-		return fault.Named(err, "schedule")
+	fires, err = store.Get(ctx, f.st, func(tx store.Reader) ([]Fire, error) {
+		return firesOfSchedule(tx, projectNo, schedule, limit)
 	})
-	return fires, err
+	return fires, fault.Named(err, "schedule")
 }
 
 // Runs returns the newest fires of every schedule of the project, perSchedule each and at most 5000 in all,
@@ -78,14 +66,8 @@ func (f *Fires) Runs(ctx context.Context, projectNo int64, perSchedule int) (fir
 }
 
 // Resolve returns the fire_ids of the project that start with the hex digits of prefix, at most 10.
-func (f *Fires) Resolve(ctx context.Context, projectNo int64, prefix string) (ids []uuid.UUID, err error) {
-	from, to, ok := access.IDRange(prefix)
-	if !ok {
-		return nil, nil
-	}
-	return store.Get(ctx, f.st, func(tx store.Reader) ([]uuid.UUID, error) {
-		return firesWithPrefix(tx, projectNo, from, to, maxResolved)
-	})
+func (f *Fires) Resolve(ctx context.Context, projectNo int64, prefix string) ([]uuid.UUID, error) {
+	return agent.ResolvePrefix(ctx, f.st, projectNo, prefix, firesWithPrefix)
 }
 
 // Waiting returns how many fires are buffered, over all projects.

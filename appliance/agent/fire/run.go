@@ -72,11 +72,8 @@ func (f *Fires) replayAll(ctx context.Context, rests map[Group]*pass) (expiry ti
 	if _, err := f.Expired(ctx); err != nil {
 		return expiry, err
 	}
-	var groups []Group
-	if err := f.st.View(ctx, func(tx store.Reader) (err error) {
-		groups, err = pendingGroups(tx)
-		return err
-	}); err != nil || len(groups) == 0 {
+	groups, err := store.Get(ctx, f.st, pendingGroups)
+	if err != nil || len(groups) == 0 {
 		f.buffer.isFull.Store(false)
 		return expiry, err
 	}
@@ -94,9 +91,5 @@ func (f *Fires) replayAll(ctx context.Context, rests map[Group]*pass) (expiry ti
 		}
 	}
 	f.buffer.isFull.Store(anyFull)
-	err = f.st.View(ctx, func(tx store.Reader) (err error) {
-		expiry, err = pendingNextExpiry(tx)
-		return err
-	})
-	return expiry, err
+	return store.Get(ctx, f.st, pendingNextExpiry)
 }

@@ -79,8 +79,7 @@ func (f *Fires) TriggeredAs(tx *store.Tx, scheduleNo int64, fireID uuid.UUID) (*
 	if err != nil || !found {
 		return nil, err
 	}
-	fired := repeated(stored)
-	return &fired, nil
+	return new(repeated(stored)), nil
 }
 
 // stored finds the fire that the request repeats. An id that another fire has is no repeat: ids of slots to come can be told
@@ -94,10 +93,8 @@ func (f *Fires) stored(tx *store.Tx, n *schedule.NewFire) (fire Fire, found bool
 	}
 	fire, err = fireByFireID(tx, n.FireID)
 	switch {
-	case fault.Is(err, fault.NotFound):
-		return Fire{}, false, nil
 	case err != nil:
-		return Fire{}, false, err
+		return Fire{}, false, store.NoRowIsZero(err)
 	case n.SlotAt != nil:
 		n.FireID = uuid.New()
 		return Fire{}, false, nil

@@ -80,10 +80,8 @@ func (w *Watch) followTasks(ctx context.Context, t *taskTail, newest int64, name
 func (w *Watch) readTasks(ctx context.Context, cursor *int64, upTo int64, names []string, found func([]sighting) error) error {
 	for *cursor < upTo {
 		end := min(*cursor+tailSlice, upTo)
-		var seen []sighting
-		err := w.fires.st.View(ctx, func(tx store.Reader) (err error) {
-			seen, err = tasksNamed(tx, *cursor, end, names)
-			return err
+		seen, err := store.Get(ctx, w.fires.st, func(tx store.Reader) ([]sighting, error) {
+			return tasksNamed(tx, *cursor, end, names)
 		})
 		if err == nil && len(seen) > 0 {
 			err = found(seen)

@@ -8,7 +8,6 @@ import (
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/task/ingest"
 	"signalbox/appliance/audit"
-	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/rawjson"
 	"signalbox/store"
 )
@@ -62,11 +61,8 @@ func (s *Service) reconcile(tx *store.Tx, from agent.Peer, cmd command.Command) 
 	engine, _ := payload.Get("engine").Str()
 	taskID, _ := payload.Get("task_id").Str()
 	t, err := askedTask(tx, cmd.ProjectNo, engine, taskID)
-	if fault.Is(err, fault.NotFound) {
-		return nil
-	}
 	if err != nil {
-		return err
+		return store.NoRowIsZero(err)
 	}
 	asked := cmd.IssuedAt
 	if cmd.DispatchedAt != nil {

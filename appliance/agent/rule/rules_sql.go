@@ -65,25 +65,17 @@ func selectWatched(tx store.Reader) (map[watched]bool, error) {
 }
 
 func insertRule(tx *store.Tx, r *Rule) error {
-	definition, err := store.JSONText(r.Definition)
-	if err != nil {
-		return err
-	}
 	res, err := tx.Exec(`INSERT INTO automation_rules (id, project_no, name, trigger, definition, is_enabled, made_by, strikes, stopped_why,
-created_at, updated_at) VALUES (?, ?, ?, ?, ?, ?, ?, 0, '', ?, ?)`, r.ID, r.project.No, r.Name, r.Trigger, definition, r.IsEnabled, r.MadeBy,
-		r.CreatedAt, r.UpdatedAt)
+created_at, updated_at) VALUES (?, ?, ?, ?, ?, ?, ?, 0, '', ?, ?)`, r.ID, r.project.No, r.Name, r.Trigger, store.JSON(r.Definition),
+		r.IsEnabled, r.MadeBy, r.CreatedAt, r.UpdatedAt)
 	r.No = res.LastInsertID()
 	return err
 }
 
 func updateRule(tx *store.Tx, r *Rule) error {
-	definition, err := store.JSONText(r.Definition)
-	if err != nil {
-		return err
-	}
 	return tx.Do(`UPDATE automation_rules SET name = ?, trigger = ?, definition = ?, is_enabled = ?, made_by = ?, strikes = ?,
-stopped_at = ?, stopped_why = ?, updated_at = ? WHERE rule_no = ?`, r.Name, r.Trigger, definition, r.IsEnabled, r.MadeBy, r.Strikes,
-		r.StoppedAt, r.StoppedWhy, r.UpdatedAt, r.No)
+stopped_at = ?, stopped_why = ?, updated_at = ? WHERE rule_no = ?`, r.Name, r.Trigger, store.JSON(r.Definition), r.IsEnabled,
+		r.MadeBy, r.Strikes, r.StoppedAt, r.StoppedWhy, r.UpdatedAt, r.No)
 }
 
 func deleteRule(tx *store.Tx, no int64) error {

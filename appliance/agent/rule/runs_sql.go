@@ -3,8 +3,6 @@ package rule
 import (
 	"time"
 
-	"github.com/google/uuid"
-
 	"signalbox/appliance/agent"
 	"signalbox/store"
 )
@@ -23,10 +21,9 @@ FROM automation_runs u`
 )
 
 func scanRun(row *store.Row) (u Run, err error) {
-	var ruleID, commandID uuid.NullUUID
-	err = row.Scan(&u.No, &u.ID, &u.ProjectNo, &u.RuleNo, &ruleID, &u.failureID, &u.RuleName, &u.Action, &u.Engine, &u.Subject, &u.Target, &u.agentNo,
-		&u.failedAt, &u.lastRetryNo, &u.depth, &u.step, &u.repeats, &u.Reason, &u.State, &u.Outcome, &u.CreatedAt, &u.DueAt, &u.ActedAt, &u.EndedAt, &commandID)
-	u.RuleID, u.CommandID = ruleID.UUID, commandID.UUID
+	err = row.Scan(&u.No, &u.ID, &u.ProjectNo, &u.RuleNo, &u.RuleID, &u.failureID, &u.RuleName, &u.Action, &u.Engine, &u.Subject, &u.Target,
+		&u.agentNo, &u.failedAt, &u.lastRetryNo, &u.depth, &u.step, &u.repeats, &u.Reason, &u.State, &u.Outcome, &u.CreatedAt, &u.DueAt,
+		&u.ActedAt, &u.EndedAt, &u.CommandID)
 	return u, err
 }
 

@@ -97,11 +97,7 @@ type Counts struct {
 
 // Counts returns the present ones.
 func (s *Service) Counts(ctx context.Context) (n Counts, err error) {
-	err = s.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		n, err = selectCounts(tx)
-		return err
-	})
-	return n, err
+	return store.Get(ctx, s.o.Store, selectCounts)
 }
 
 func (s *Service) watches(projectNo int64, trigger string) bool {

@@ -13,7 +13,6 @@ import (
 
 // taskNow is what rules read of a task.
 type taskNow struct {
-	no                   int64
 	state, queue, worker string
 	finishedAt           time.Time
 	isStep               bool
@@ -22,10 +21,10 @@ type taskNow struct {
 }
 
 func selectTask(tx store.Reader, projectNo int64, engine, taskID string) (t taskNow, err error) {
-	err = tx.QueryRow(`SELECT task_no, state, coalesce(queue, ''), coalesce(worker_name, ''), finished_at, `+retry.SQLIsStep+`,
+	err = tx.QueryRow(`SELECT state, coalesce(queue, ''), coalesce(worker_name, ''), finished_at, `+retry.SQLIsStep+`,
 iif(`+task.SQLMissing+`, started_at, NULL), `+task.SQLMissing+` AND lost_at IS NOT NULL
 FROM tasks t WHERE project_no = ? AND engine = ? AND task_id = ?`, projectNo, engine, taskID).
-		Scan(&t.no, &t.state, &t.queue, &t.worker, &t.finishedAt, &t.isStep, &t.lostRun, &t.isLost)
+		Scan(&t.state, &t.queue, &t.worker, &t.finishedAt, &t.isStep, &t.lostRun, &t.isLost)
 	return t, err
 }
 

@@ -19,9 +19,7 @@ type Watched struct {
 // ListWatched returns the enabled schedules of other schedulers, and those of ours that await a run.
 func ListWatched(tx store.Reader) ([]Watched, error) {
 	return store.All(tx, func(row *store.Row) (w Watched, err error) {
-		var r scheduleRow
-		err = row.Scan(append(r.dest(), &w.Excused)...)
-		w.Schedule = r.schedule()
+		w.Schedule, err = scanSchedule(row, &w.Excused)
 		return w, err
 	}, `SELECT `+scheduleColumns+`, NOT p.is_active OR s.reported_by IS NOT NULL AND (
 		EXISTS (SELECT 1 FROM agents a WHERE a.agent_no = s.reported_by AND `+sqlReporterIsGone+`) OR

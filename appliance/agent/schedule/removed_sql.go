@@ -14,9 +14,7 @@ const sqlUnexpectedTasks = `SELECT task_name FROM schedules INDEXED BY schedules
 // selectRemoved returns the project's removed schedules that meet the condition, by name.
 func selectRemoved(tx store.Reader, projectNo int64, condition string, args ...any) ([]Removed, error) {
 	return store.All(tx, func(row *store.Row) (r Removed, err error) {
-		var columns scheduleRow
-		err = row.Scan(append(columns.dest(), &r.At, &r.lastReportedAt, &r.isUnexpected)...)
-		r.Schedule = columns.schedule()
+		r.Schedule, err = scanSchedule(row, &r.At, &r.lastReportedAt, &r.isUnexpected)
 		return r, err
 	}, `SELECT `+scheduleColumns+`, s.deleted_at, s.reported_at, s.removal = 'unexpected'
 		FROM schedules s INDEXED BY schedules_removed JOIN projects p ON p.project_no = s.project_no

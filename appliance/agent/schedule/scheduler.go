@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent/command"
+	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/date"
 	"signalbox/appliance/kit/fault"
@@ -63,7 +63,7 @@ const (
 type Scheduler struct {
 	st      store.Lane
 	starter Starter
-	log     command.AuditAppender
+	log     *audit.Log
 	hub     *wake.Hub
 	opts    SchedulerOptions
 	halted  atomic.Bool
@@ -76,7 +76,7 @@ type Scheduler struct {
 }
 
 // NewScheduler returns a Scheduler. It starts nothing.
-func NewScheduler(st store.Lane, starter Starter, log command.AuditAppender, hub *wake.Hub, opts SchedulerOptions) *Scheduler {
+func NewScheduler(st store.Lane, starter Starter, log *audit.Log, hub *wake.Hub, opts SchedulerOptions) *Scheduler {
 	if opts.Clock == nil {
 		opts.Clock = clock.System()
 	}

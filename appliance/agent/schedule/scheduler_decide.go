@@ -8,7 +8,6 @@ import (
 
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/audit"
-	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 
@@ -68,20 +67,15 @@ func (s *Scheduler) due(ctx context.Context, of lane) (out []Due, err error) {
 		// A slot on time is late by less than the grace.
 		q := DueQuery{After: now.Add(-s.opts.Grace), UpTo: now, Limit: batchFires + len(s.asides)}
 		if of != onTime {
-			q.After, q.UpTo, q.FireAll = time.Time{}, q.After, new(bool)
-			*q.FireAll = of == missedAll
+			q.After, q.UpTo, q.FireAll = time.Time{}, q.After, new(of == missedAll)
 		}
 		rows, err := schedulesDue(tx, q)
-		if err != nil {
-			return err
-		}
-		out = out[:0]
 		for _, d := range rows {
 			if _, left := s.asides[d.Schedule.No]; !left && len(out) < batchFires {
 				out = append(out, d)
 			}
 		}
-		return nil
+		return err
 	})
 	return out, err
 }
@@ -110,11 +104,8 @@ func (s *Scheduler) decideAll(ctx context.Context, due []Due) (b batch, err erro
 // decideOne decides the due slots of one schedule, as far as there is room, and returns how many missed ones it fired.
 func (s *Scheduler) decideOne(tx *store.Tx, no int64, active bool, left *room) (late int, err error) {
 	row, err := ByNo(tx, no)
-	if fault.Is(err, fault.NotFound) { // deleted since it was found
-		return 0, nil
-	}
 	if err != nil {
-		return 0, err
+		return 0, store.NoRowIsZero(err) // it may have been deleted since it was found
 	}
 	now := tx.Now()
 	if row.NextRunAt == nil || row.NextRunAt.After(now) { // changed since it was found

@@ -45,7 +45,7 @@ type Schedules struct {
 	st      store.Lane
 	starter Starter
 	issuer  Issuer
-	log     command.AuditAppender
+	log     *audit.Log
 	hub     *wake.Hub
 	opts    Options
 	beats   beatReports
@@ -55,7 +55,7 @@ type Schedules struct {
 }
 
 // NewSchedules returns the service.
-func NewSchedules(st store.Lane, starter Starter, issuer Issuer, log command.AuditAppender, hub *wake.Hub,
+func NewSchedules(st store.Lane, starter Starter, issuer Issuer, log *audit.Log, hub *wake.Hub,
 	opts Options) *Schedules {
 	if opts.Clock == nil {
 		opts.Clock = clock.System()

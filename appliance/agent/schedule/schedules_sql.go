@@ -20,47 +20,31 @@ const fromSchedules = ` FROM schedules s JOIN projects p ON p.project_no = s.pro
 // A schedule that was deleted is there until its history is gone, and no read finds it.
 const LiveSchedule = ` AND s.deleted_at IS NULL`
 
-// scheduleRow is where a schedule's columns are scanned to.
-type scheduleRow struct {
-	s                              Schedule
-	next, last, seen, due, overdue time.Time
-	reporter                       uuid.NullUUID
-}
-
-func (r *scheduleRow) dest() []any {
-	s := &r.s
-	return []any{&s.No, &s.ID, &s.ProjectNo, &s.ProjectID, &s.Engine, &s.Scheduler, &s.Name, &s.TaskName, &s.Kind, &s.Expression,
-		&s.Timezone, &s.Queue, &s.Priority, &s.Args, &s.Kwargs, &s.IsEnabled, &s.CatchUp, &s.ExternalID, &s.Source, &s.SourceHash, &s.AnchorAt,
-		&s.DecidedAt, &r.next, &r.last, &s.TotalRuns, &s.ConsecutiveFailures, &s.DisabledReason, &s.CreatedAt, &s.UpdatedAt, &s.DayRule,
-		&r.reporter, &r.seen, &s.SeenTaskNo, &s.FirstRunDue, &r.due, &r.overdue, &s.activeSince, &s.fired, &s.Sealed}
-}
-
-func (r *scheduleRow) schedule() Schedule {
-	r.s.NextRunAt, r.s.LastRunAt = store.TimeOrNil(r.next), store.TimeOrNil(r.last)
-	r.s.SeenAt, r.s.DueAt, r.s.OverdueAt = store.TimeOrNil(r.seen), store.TimeOrNil(r.due), store.TimeOrNil(r.overdue)
-	if r.reporter.Valid {
-		r.s.ReportedBy = &r.reporter.UUID
+// scanSchedule reads scheduleColumns, and the columns after them into more.
+func scanSchedule(row *store.Row, more ...any) (s Schedule, err error) {
+	var raw struct {
+		next, last, seen, due, overdue time.Time
+		reporter                       uuid.NullUUID
 	}
-	return r.s
+	err = row.Scan(append([]any{&s.No, &s.ID, &s.ProjectNo, &s.ProjectID, &s.Engine, &s.Scheduler, &s.Name, &s.TaskName, &s.Kind,
+		&s.Expression, &s.Timezone, &s.Queue, &s.Priority, &s.Args, &s.Kwargs, &s.IsEnabled, &s.CatchUp, &s.ExternalID, &s.Source,
+		&s.SourceHash, &s.AnchorAt, &s.DecidedAt, &raw.next, &raw.last, &s.TotalRuns, &s.ConsecutiveFailures, &s.DisabledReason,
+		&s.CreatedAt, &s.UpdatedAt, &s.DayRule, &raw.reporter, &raw.seen, &s.SeenTaskNo, &s.FirstRunDue, &raw.due, &raw.overdue,
+		&s.activeSince, &s.fired, &s.Sealed}, more...)...)
+	s.NextRunAt, s.LastRunAt = store.TimeOrNil(raw.next), store.TimeOrNil(raw.last)
+	s.SeenAt, s.DueAt, s.OverdueAt = store.TimeOrNil(raw.seen), store.TimeOrNil(raw.due), store.TimeOrNil(raw.overdue)
+	if raw.reporter.Valid {
+		s.ReportedBy = &raw.reporter.UUID
+	}
+	return s, err
 }
 
 func querySchedule(tx store.Reader, where string, args ...any) (Schedule, error) {
-	var row scheduleRow
-	err := tx.QueryRow(`SELECT `+scheduleColumns+fromSchedules+` WHERE `+where+LiveSchedule, args...).Scan(row.dest()...)
-	if err != nil {
-		return Schedule{}, err
-	}
-	return row.schedule(), nil
+	return scanSchedule(tx.QueryRow(`SELECT `+scheduleColumns+fromSchedules+` WHERE `+where+LiveSchedule, args...))
 }
 
 func querySchedules(tx store.Reader, query string, args ...any) ([]Schedule, error) {
-	return store.List(tx, func(row *store.Row) (Schedule, error) {
-		var r scheduleRow
-		if err := row.Scan(r.dest()...); err != nil {
-			return Schedule{}, err
-		}
-		return r.schedule(), nil
-	}, query, args...)
+	return store.List(tx, func(row *store.Row) (Schedule, error) { return scanSchedule(row) }, query, args...)
 }
 
 // ByNo finds a schedule by its number.
@@ -130,13 +114,9 @@ func schedulesDue(tx store.Reader, q DueQuery) ([]Due, error) {
 		query += ` AND (s.catch_up = 'fire_all_missed') = ?`
 		args = append(args, *q.FireAll)
 	}
-	return store.All(tx, func(row *store.Row) (Due, error) {
-		var r scheduleRow
-		var active bool
-		if err := row.Scan(append(r.dest(), &active)...); err != nil {
-			return Due{}, err
-		}
-		return Due{Schedule: r.schedule(), ProjectActive: active}, nil
+	return store.All(tx, func(row *store.Row) (d Due, err error) {
+		d.Schedule, err = scanSchedule(row, &d.ProjectActive)
+		return d, err
 	}, query+` ORDER BY s.next_run_at, s.schedule_no LIMIT ?`, append(args, q.Limit)...)
 }
 
@@ -177,14 +157,8 @@ func schedulesDeleted(tx store.Reader, limit int) ([]int64, error) {
 // scheduleControllers returns the online agents of the project that list a scheduler adapter, the most recently seen first.
 func scheduleControllers(tx store.Reader, projectNo int64) ([]Controller, error) {
 	return store.All(tx, func(row *store.Row) (c Controller, err error) {
-		var list string
-		if err := row.Scan(&c.AgentID, &list); err != nil {
-			return c, err
-		}
-		if err := store.FromJSON(list, &c.Schedulers); err != nil {
-			return c, err
-		}
-		return c, nil
+		err = row.Scan(&c.AgentID, store.JSON(&c.Schedulers))
+		return c, err
 	}, `SELECT id, scheduler_adapters FROM agents a WHERE project_no = ? AND revoked_at IS NULL AND state = 'online'
 		AND scheduler_adapters <> '[]' ORDER BY `+agent.SQLLastSeen+` DESC, agent_no`, projectNo)
 }

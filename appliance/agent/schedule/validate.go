@@ -12,6 +12,7 @@ import (
 
 	"signalbox/appliance/agent/argument"
 	"signalbox/appliance/agent/engine"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/date"
 	"signalbox/appliance/kit/fault"
@@ -31,9 +32,6 @@ const (
 	maxSourceHash = 128
 	MaxArguments  = 64 << 10
 )
-
-// Priorities are the priorities of a schedule.
-func Priorities() []string { return []string{"critical", "high", "normal", "low"} }
 
 // Spec holds the editable fields of a schedule. Stored schedules, definitions and patches all share it.
 type Spec struct {
@@ -129,19 +127,18 @@ func (s *Schedule) validate() error {
 	for _, f := range []struct {
 		name  string
 		value *string
-		least int
 		most  int
-	}{{"queue", s.Queue, 1, maxQueue}, {"external_id", s.ExternalID, 1, maxExternalID}, {"source", &s.Source, 1, maxSource},
-		{"source_hash", s.SourceHash, 1, maxSourceHash}} {
+	}{{"queue", s.Queue, maxQueue}, {"external_id", s.ExternalID, maxExternalID}, {"source", &s.Source, maxSource},
+		{"source_hash", s.SourceHash, maxSourceHash}} {
 		if f.value == nil {
 			continue
 		}
-		if err := checkText(f.name, *f.value, f.least, f.most); err != nil {
+		if err := checkText(f.name, *f.value, 1, f.most); err != nil {
 			return err
 		}
 	}
-	if !slices.Contains(Priorities(), s.Priority) {
-		return fault.Field("priority", "must be one of %s", strings.Join(Priorities(), ", "))
+	if !slices.Contains(task.Priorities(), s.Priority) {
+		return fault.Field("priority", "must be one of %s", strings.Join(task.Priorities(), ", "))
 	}
 	if s.CatchUp != Skip && s.CatchUp != FireOne && s.CatchUp != FireAll {
 		return fault.Field("catch_up", "must be %s, %s or %s", Skip, FireOne, FireAll)

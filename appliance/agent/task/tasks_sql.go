@@ -151,8 +151,7 @@ func OptionalTime(n sql.NullInt64) *time.Time {
 	if !n.Valid {
 		return nil
 	}
-	t := time.UnixMicro(n.Int64).UTC()
-	return &t
+	return new(time.UnixMicro(n.Int64).UTC())
 }
 
 // JSONOrNull binds optional JSON: columns of STRICT tables take text, not blobs.

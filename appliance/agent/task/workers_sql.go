@@ -79,11 +79,7 @@ func ScanQueue(row *store.Row) (q Queue, err error) {
 
 // SelectWorkerReport returns nil if the worker has sent none.
 func SelectWorkerReport(tx store.Reader, worker uuid.UUID) (report *WorkerReport, err error) {
-	var text string
-	if err := tx.QueryRow(`SELECT coalesce(`+SQLReport+`, 'null') FROM workers w WHERE id = ?`, worker).Scan(&text); err != nil {
-		return nil, err
-	}
-	err = store.FromJSON(text, &report)
+	err = tx.QueryRow(`SELECT coalesce(`+SQLReport+`, 'null') FROM workers w WHERE id = ?`, worker).Scan(store.JSON(&report))
 	return report, err
 }
 

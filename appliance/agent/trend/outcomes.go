@@ -29,15 +29,11 @@ func OutcomesOf(tx store.Reader, projectNo int64, tasks []string, r Range) (map[
 	for _, name := range tasks {
 		byTask[name] = make([]Outcomes, w.Steps)
 	}
-	for i := 0; i < len(buckets) && err == nil; i++ {
-		err = eachCell(buckets[i], func(name []byte, n *counts, _ []byte) error {
-			if steps := byTask[string(name)]; steps != nil {
-				steps[i] = Outcomes{n.succeeded, n.failed, n.retried}
-			}
-			return nil
-		})
-	}
-	return byTask, err
+	return byTask, cmp.Or(err, eachCount(buckets, func(i int, name []byte, n *counts) {
+		if steps := byTask[string(name)]; steps != nil {
+			steps[i] = Outcomes{n.succeeded, n.failed, n.retried}
+		}
+	}))
 }
 
 // RetriesByTask counts the retried attempts of each task name that has any, from the hour that holds the time.
@@ -54,13 +50,9 @@ func RetriesByTask(tx store.Reader, projectNo int64, since time.Time) (map[strin
 func AllOutcomes(tx store.Reader, projectNo int64, r Range) ([]Outcomes, error) {
 	w, buckets, err := load(tx, projectNo, ByQueue, r)
 	steps := make([]Outcomes, w.Steps)
-	for i := 0; i < len(buckets) && err == nil; i++ {
-		err = eachCell(buckets[i], func(_ []byte, n *counts, _ []byte) error {
-			steps[i] = steps[i].Plus(Outcomes{n.succeeded, n.failed, n.retried})
-			return nil
-		})
-	}
-	return steps, err
+	return steps, cmp.Or(err, eachCount(buckets, func(i int, _ []byte, n *counts) {
+		steps[i] = steps[i].Plus(Outcomes{n.succeeded, n.failed, n.retried})
+	}))
 }
 
 // LongestRuns returns, by task name, the longest run of the last eight days. For those of the names that had none, it looks as far back

@@ -1,6 +1,7 @@
 package trend
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -14,14 +15,10 @@ type QueueHistory []map[string]counts
 func ReadQueueHistory(tx store.Reader, projectNo int64, last time.Duration) (QueueHistory, error) {
 	_, buckets, err := load(tx, projectNo, ByQueue, Range{Last: last, Step: time.Minute})
 	history := make(QueueHistory, len(buckets))
-	for i := 0; i < len(buckets) && err == nil; i++ {
+	for i := range history {
 		history[i] = map[string]counts{}
-		err = eachCell(buckets[i], func(key []byte, n *counts, _ []byte) error {
-			history[i][string(key)] = *n
-			return nil
-		})
 	}
-	return history, err
+	return history, cmp.Or(err, eachCount(buckets, func(i int, key []byte, n *counts) { history[i][string(key)] = *n }))
 }
 
 // QueuePeriod is some minutes of one queue.

@@ -238,13 +238,9 @@ func (s *Service) Failures(ctx context.Context, projectNo int64, r Range, groups
 	for _, id := range groups {
 		of[id] = make([]int64, w.Steps)
 	}
-	for i := 0; i < len(buckets) && err == nil; i++ {
-		err = eachCell(buckets[i], func(name []byte, n *counts, _ []byte) error {
-			if len(name) == len(uuid.Nil) && of[uuid.UUID(name)] != nil {
-				of[uuid.UUID(name)][i] = n.failed
-			}
-			return nil
-		})
-	}
-	return w, of, err
+	return w, of, cmp.Or(err, eachCount(buckets, func(i int, name []byte, n *counts) {
+		if len(name) == len(uuid.Nil) && of[uuid.UUID(name)] != nil {
+			of[uuid.UUID(name)][i] = n.failed
+		}
+	}))
 }

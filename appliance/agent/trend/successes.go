@@ -93,11 +93,8 @@ func (s *Successes) read(w Window) (map[string][]int64, error) {
 		}
 	}
 	buckets, err := selectBuckets(s.tx, s.projectNo, ByTask, w)
-	for i := 0; i < len(buckets) && err == nil; i++ {
-		err = eachCell(buckets[i], func(name []byte, n *counts, _ []byte) error {
-			add(i, string(name), n.succeeded)
-			return nil
-		})
+	if err == nil {
+		err = eachCount(buckets, func(i int, name []byte, n *counts) { add(i, string(name), n.succeeded) })
 	}
 	for m, b := range s.journal.minutes {
 		if at := time.Unix(m.since1970*60, 0); !at.Before(w.From) && at.Before(w.Until()) {

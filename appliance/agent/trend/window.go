@@ -106,9 +106,14 @@ func load(tx store.Reader, projectNo int64, by Dimension, r Range) (w Window, bu
 // eachCellIn calls fn for each name in each step of the range.
 func eachCellIn(tx store.Reader, projectNo int64, by Dimension, r Range, fn func(name []byte, n *counts)) error {
 	_, buckets, err := load(tx, projectNo, by, r)
+	return cmp.Or(err, eachCount(buckets, func(_ int, name []byte, n *counts) { fn(name, n) }))
+}
+
+// eachCount calls fn for each name in each of the buckets, which are those of consecutive steps.
+func eachCount(buckets [][]byte, fn func(step int, name []byte, n *counts)) (err error) {
 	for i := 0; i < len(buckets) && err == nil; i++ {
 		err = eachCell(buckets[i], func(name []byte, n *counts, _ []byte) error {
-			fn(name, n)
+			fn(i, name, n)
 			return nil
 		})
 	}

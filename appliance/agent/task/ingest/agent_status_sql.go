@@ -1,15 +1,18 @@
 package ingest
 
 import (
+	"time"
+
 	"signalbox/appliance/agent"
 	"signalbox/store"
 )
 
 const sqlAddAgentStatus = `INSERT INTO agent_status (agent_no, captured_at, received_at, payload) VALUES (?, ?, ?, ?)`
 
-// addAgentStatus appends to the history of an agent. Of equal samples that wait in memory, only the newest is stored.
-func addAgentStatus(tx *store.Tx, s AgentStatusSample, equal statusIdentity) error {
-	return tx.ExecLazily(equal, sqlAddAgentStatus, s.AgentNo, s.CapturedAt.UnixMicro(), s.ReceivedAt.UnixMicro(), s.Payload)
+// addAgentStatus appends the redacted JSON of an agent_status frame (agents D.3) to the history of an agent. Of equal samples that wait
+// in memory, only the newest is stored.
+func addAgentStatus(tx *store.Tx, agentNo int64, capturedAt time.Time, payload string, equal statusIdentity) error {
+	return tx.ExecLazily(equal, sqlAddAgentStatus, agentNo, capturedAt.UnixMicro(), tx.Now().UnixMicro(), payload)
 }
 
 const sqlSetTelemetryLoss = `INSERT INTO telemetry_losses (agent_no, buffer_id, runtime_id, payload, first_at, updated_at)
@@ -20,8 +23,7 @@ WHERE payload <> excluded.payload`
 // setTelemetryLoss keeps the newest figures of a buffer and runtime. Unchanged figures, as most heartbeats bring, write
 // nothing.
 func setTelemetryLoss(tx *store.Tx, agentNo int64, l *TelemetryLoss) error {
-	_, err := tx.Exec(sqlSetTelemetryLoss, agentNo, l.BufferID, l.RuntimeID, l.Payload, tx.Now().UnixMicro())
-	return err
+	return tx.Do(sqlSetTelemetryLoss, agentNo, l.BufferID, l.RuntimeID, l.Payload, tx.Now().UnixMicro())
 }
 
 const sqlPeerStanding = `SELECT a.revoked_at IS NOT NULL, a.state = 'online', ` + agent.SQLLastSeen + `, p.is_active

@@ -120,9 +120,7 @@ func (w *batch) advance(row *taskRow, ev *ingestEvent) {
 		}
 	}
 	if ev.verdict.happened {
-		var set Fields
-		row.task, set = ProjectTask(row.task, ev.task, w.now)
-		row.set |= set
+		row.project(ev.task, w.now)
 	}
 	// Also by a copy: a task that expires has no receipt, and only one report of its end has its name.
 	// A registered name in Celery's events replaces a label.
@@ -154,11 +152,9 @@ func (row *taskRow) complete(s *history.Step, ev *ingestEvent) {
 	t := &row.task
 	switch {
 	case s.Kind == history.Received:
-		var set Fields
 		details := ev.task
 		details.Kind = task.KindSent // which describes the task, and leaves its state and times alone
-		*t, set = ProjectTask(*t, details, details.At)
-		row.set |= set
+		row.project(details, details.At)
 		ev.verdict.joined = !ev.fromStream
 	case ev.fromStream && s.Kind == history.Failed && t.State == task.Failure && s == row.log.Last(func(s *history.Step) bool { return s.Kind.Ends() }):
 		t.Exception, t.Traceback = ev.task.Exception, ev.task.Traceback
@@ -298,13 +294,13 @@ func (w *batch) count() error {
 			continue
 		}
 		a := &ev.verdict.attempt
-		if w.r.trends && a.Outcome != 0 {
+		if w.r.opts.Trends && a.Outcome != 0 {
 			trend.JournalOf(w.tx, ev.ProjectNo).Ended(*a)
 		}
 		if ev.sighting.Kind.Terminal() {
 			w.noteEnd(ev, a.Task)
 		}
-		if ev.Kind == task.KindFailed && w.r.failed != nil {
+		if ev.Kind == task.KindFailed && w.r.opts.OnFailure != nil {
 			f := failedTask(ev, a.Task, w.g.peer.ProjectID, w.now)
 			if f.EventNo == 0 { // an event of the same second stands for it in the log
 				var err error
@@ -327,12 +323,12 @@ func (w *batch) count() error {
 	if err := w.tellLateNames(); err != nil || len(failed) == 0 {
 		return err
 	}
-	return w.r.failed(w.tx, failed)
+	return w.r.opts.OnFailure(w.tx, failed)
 }
 
 func (w *batch) countLabels(a labeledAttempt) {
 	for i, by := range [...]trend.Dimension{trend.ByTask, trend.ByQueue, trend.ByWorker} {
-		if w.r.trends && a.Outcome != 0 && a.learned&(1<<i) != 0 {
+		if w.r.opts.Trends && a.Outcome != 0 && a.learned&(1<<i) != 0 {
 			trend.JournalOf(w.tx, w.g.peer.ProjectNo).Named(a.Attempt, by)
 		}
 	}

@@ -109,8 +109,8 @@ func newEventDecoder(p agent.Peer, now time.Time, r *redact.Redactor) *eventDeco
 
 func (r *Router) newDecoder(p agent.Peer, now time.Time) *eventDecoder {
 	d := newEventDecoder(p, now, r.redact)
-	d.clock = r.clock
-	d.arguments = r.arguments
+	d.clock = r.opts.Clock
+	d.arguments = r.opts.Arguments
 	return d
 }
 
@@ -264,10 +264,7 @@ func (ev *ingestEvent) read(data rawjson.Value) {
 
 // rowName returns a string that may name a worker or queue row, "" for everything else.
 func rowName(v rawjson.Value) string {
-	s, ok := boundedString(v, task.MaxRowNameChars)
-	if !ok {
-		return ""
-	}
+	s, _ := boundedString(v, task.MaxRowNameChars)
 	return s
 }
 

@@ -173,7 +173,7 @@ func TestOnlyTheFirst5000EventsAreRead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &Router{redact: new(redact.Redactor), obs: noObserver{}}
+	r := &Router{redact: new(redact.Redactor), opts: RouterOptions{Observer: noObserver{}}}
 	j := r.prepare(newEventDecoder(vectorPeer, time.Now(), r.redact), vectorPeer, &agent.Frame{Type: task.FrameEventBatch, Payload: doc.Root()})
 	if j.out.Received != 5001 || len(j.events) != 5000 || j.out.Verdict != agent.Durable {
 		t.Errorf("received %d, read %d, verdict %d", j.out.Received, len(j.events), j.out.Verdict)
@@ -187,7 +187,7 @@ func FuzzEventBatch(f *testing.F) {
 	f.Add([]byte(`{"events":[{"kind":"x","engine":"e","data":{"password":{"a":[1]},"kwargs":{"\u0074oken":1}}},null,3]}`))
 	f.Add([]byte(`{"events":null}`))
 	r := new(redact.Redactor)
-	router := &Router{redact: r, obs: noObserver{}, status: statusLimiter{seen: map[statusKey]statusCount{}}}
+	router := &Router{redact: r, opts: RouterOptions{Observer: noObserver{}}, status: statusLimiter{seen: map[statusKey]statusCount{}}}
 	now := time.Date(2026, 6, 1, 12, 0, 0, 0, time.UTC)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		doc, err := rawjson.Parse(b)

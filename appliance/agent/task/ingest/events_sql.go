@@ -23,15 +23,13 @@ func storedEvent(tx store.Reader, no int64) (ingestEvent, error) {
 
 // EventNo finds the position of the stored event with the same identity.
 func eventNo(tx store.Reader, e *NewEvent) (no int64, err error) {
-	err = tx.QueryRow(`SELECT event_no FROM events WHERE project_no = ?1 AND occurred_at = ?2 AND id = ?3
-UNION ALL SELECT event_no FROM events WHERE project_no = ?1 AND id = ?3 AND time_replaced = 1`, e.ProjectNo, e.OccurredAt, e.ID).Scan(&no)
-	return no, err
+	return store.Scalar[int64](tx, `SELECT event_no FROM events WHERE project_no = ?1 AND occurred_at = ?2 AND id = ?3
+UNION ALL SELECT event_no FROM events WHERE project_no = ?1 AND id = ?3 AND time_replaced = 1`, e.ProjectNo, e.OccurredAt, e.ID)
 }
 
 // replaceStreamEvent gives the place in the log to an agent's event, if the event stream has taken it. The agent's has what the
 // application allows to be kept, and shows which agent to ask about the task.
 func replaceStreamEvent(tx *store.Tx, e *NewEvent) error {
-	_, err := tx.Exec(`UPDATE events SET agent_no = ?4, payload = ?5 WHERE project_no = ?1 AND occurred_at = ?2 AND id = ?3
+	return tx.Do(`UPDATE events SET agent_no = ?4, payload = ?5 WHERE project_no = ?1 AND occurred_at = ?2 AND id = ?3
 AND agent_no = (SELECT s.agent_no FROM event_streams s WHERE s.project_no = ?1)`, e.ProjectNo, e.OccurredAt, e.ID, e.AgentNo, e.Payload)
-	return err
 }

@@ -27,10 +27,10 @@ type FailureReport struct {
 // StoreReports stores failures for the hidden agent of a project, and runs also in the same transaction. invalid counts the reports
 // that name no valid task.
 func (r *Router) StoreReports(ctx context.Context, server agent.Peer, reports []FailureReport, also func(tx *store.Tx, invalid int) error) error {
-	if r.backlog.Holding() {
+	if r.opts.Backlog.Holding() {
 		return ErrHeldBack
 	}
-	now := r.clock.Now()
+	now := r.opts.Clock.Now()
 	s := &Stream{r: r, decoder: r.newDecoder(server, now)}
 	s.decoder.fromStream = true
 	var events []waitingEvent
@@ -51,7 +51,7 @@ func (r *Router) StoreReports(ctx context.Context, server agent.Peer, reports []
 		return also(tx, len(reports)-len(events))
 	})
 	if err == nil {
-		w.report(r.obs)
+		w.report()
 	}
 	return err
 }
@@ -75,9 +75,7 @@ func (row *taskRow) describe(report *FailureReport) {
 	if row.history().Last(func(s *history.Step) bool { return s.Kind == history.Received }) != nil {
 		row.task.PrintedArgs, row.task.PrintedKwargs, sent.Args, sent.Kwargs = sent.Args, sent.Kwargs, nil, nil
 	}
-	var set Fields
-	row.task, set = ProjectTask(row.task, sent, sent.At)
-	row.set |= set
+	row.project(sent, sent.At)
 }
 
 // keepReports keeps for each task only the report of its latest failure.

@@ -7,10 +7,9 @@ import (
 )
 
 func putFailureReport(tx *store.Tx, taskNo int64, r *FailureReport) error {
-	_, err := tx.Exec(`REPLACE INTO failure_reports (task_no, route, steps, in_chord, is_first, left_out, is_retried, sealed)
+	return tx.Do(`REPLACE INTO failure_reports (task_no, route, steps, in_chord, is_first, left_out, is_retried, sealed)
 SELECT task_no, ?, ?, ?, ?, ?, EXISTS (SELECT 1 FROM task_retries x WHERE `+retry.SQLRetryOfTask+`), ? FROM tasks t WHERE task_no = ?`,
 		r.Route, int64(r.Steps), r.Chord, r.First, r.LeftOut, r.Sealed, taskNo)
-	return err
 }
 
 // setExactRun records how far the run of the task's latest exact retry has come, unless that has ended or was never sent.
@@ -25,12 +24,10 @@ AND NOT EXISTS (SELECT 1 FROM commands c WHERE c.command_no = x.command_no AND c
 
 // noteSteps stands in for the report of a task that a worker has taken, because one that is lost with its worker gets none.
 func noteSteps(tx *store.Tx, taskNo int64) error {
-	_, err := tx.Exec(`INSERT OR IGNORE INTO failure_reports (task_no, route, steps, in_chord, is_first, left_out, is_retried)
+	return tx.Do(`INSERT OR IGNORE INTO failure_reports (task_no, route, steps, in_chord, is_first, left_out, is_retried)
 VALUES (?, '', 1, 0, 1, `+retry.SQLNoFailure+`, 0)`, taskNo)
-	return err
 }
 
 func deleteFailureReport(tx *store.Tx, taskNo int64) error {
-	_, err := tx.Exec(`DELETE FROM failure_reports WHERE task_no = ?`, taskNo)
-	return err
+	return tx.Do(`DELETE FROM failure_reports WHERE task_no = ?`, taskNo)
 }

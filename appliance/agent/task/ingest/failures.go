@@ -63,7 +63,7 @@ func (w *batch) tellLateNames() error {
 		was, now, id := &row.stored, row.head(), row.task.TaskID
 		hadLabel := was.Name != now.Name && slices.ContainsFunc(row.events, func(ev *ingestEvent) bool { return ev.verdict.joined })
 		learned := (hadLabel || !task.IsName(was.Name, id)) && task.IsName(now.Name, id) || was.Queue == "" && now.Queue != ""
-		if was.State != task.Failure || !learned || w.r.namedLate == nil {
+		if was.State != task.Failure || !learned || w.r.opts.OnNamedLate == nil {
 			continue
 		}
 		events, err := failuresOfTask(w.tx, now.No)
@@ -81,7 +81,7 @@ func (w *batch) tellLateNames() error {
 	if len(again) == 0 {
 		return nil
 	}
-	return w.r.namedLate(w.tx, again)
+	return w.r.opts.OnNamedLate(w.tx, again)
 }
 
 // readPayload reads a stored event as it was read when it came.

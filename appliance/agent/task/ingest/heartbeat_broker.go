@@ -81,7 +81,7 @@ func describeBrokerError(text string) string {
 }
 
 func (w *batch) brokerHealth(health []BrokerHealth) error {
-	if len(health) == 0 || w.r.brokers == nil {
+	if len(health) == 0 || w.r.opts.OnBrokers == nil {
 		return nil
 	}
 	if health[0] == (BrokerHealth{}) {
@@ -89,7 +89,7 @@ func (w *batch) brokerHealth(health []BrokerHealth) error {
 			return err
 		}
 	}
-	return w.r.brokers(w.tx, w.g.peer, health)
+	return w.r.opts.OnBrokers(w.tx, w.g.peer, health)
 }
 
 // taskExplainsFailedCheck reports whether the peer's worker may only be busy. Celery's agent checks the broker by asking its own

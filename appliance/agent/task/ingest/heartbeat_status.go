@@ -3,6 +3,7 @@ package ingest
 import (
 	"bytes"
 	"crypto/sha256"
+	"maps"
 	"sync"
 	"time"
 
@@ -20,14 +21,6 @@ const (
 	// maxStatusConnections bounds the connections whose rate is remembered.
 	maxStatusConnections = 1 << 16
 )
-
-// AgentStatusSample is one agent_status frame (agents D.3).
-type AgentStatusSample struct {
-	AgentNo    int64
-	CapturedAt time.Time // the frame's time
-	ReceivedAt time.Time
-	Payload    string // JSON object as it arrived, redacted
-}
 
 // statusIdentity is equal for the samples of one process that differ only in their ages.
 type statusIdentity struct {
@@ -97,11 +90,7 @@ func (l *statusLimiter) repeats(p agent.Peer, sample statusIdentity) bool {
 // sweep forgets ended windows, and everything when all are running: the limit then starts anew for everybody, which
 // costs a few rows.
 func (l *statusLimiter) sweep(now time.Time) {
-	for key, c := range l.seen {
-		if now.Sub(c.since) >= statusWindow {
-			delete(l.seen, key)
-		}
-	}
+	maps.DeleteFunc(l.seen, func(_ statusKey, c statusCount) bool { return now.Sub(c.since) >= statusWindow })
 	if len(l.seen) >= maxStatusConnections {
 		clear(l.seen)
 	}

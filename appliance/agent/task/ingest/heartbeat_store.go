@@ -30,8 +30,8 @@ func (w *batch) heartbeat(h *Heartbeat) error {
 			return err
 		}
 	}
-	if len(h.Depths) > 0 && w.r.depths != nil {
-		if err := w.r.depths(w.tx, project, w.g.peer.AgentNo, h.Depths); err != nil {
+	if len(h.Depths) > 0 && w.r.opts.OnDepths != nil {
+		if err := w.r.opts.OnDepths(w.tx, project, w.g.peer.AgentNo, h.Depths); err != nil {
 			return err
 		}
 	}
@@ -71,12 +71,11 @@ func (w *batch) status(pf *preparedFrame) error {
 	if captured.IsZero() || w.now.Sub(captured) > date.MaxGap { // only a wrong clock of the server lets such a frame in
 		captured = w.now
 	}
-	sample := AgentStatusSample{AgentNo: w.g.peer.AgentNo, CapturedAt: captured, ReceivedAt: w.now, Payload: pf.status}
-	return addAgentStatus(w.tx, sample, pf.statusIdentity)
+	return addAgentStatus(w.tx, w.g.peer.AgentNo, captured, pf.status, pf.statusIdentity)
 }
 
 func (w *batch) countDepth(d *QueueDepth) {
-	if w.r.trends {
+	if w.r.opts.Trends {
 		trend.JournalOf(w.tx, w.g.peer.ProjectNo).Depth(w.now, d.Engine, d.Queue, d.Depth)
 	}
 }
@@ -89,7 +88,7 @@ func (w *batch) findMissing(h *Heartbeat) error {
 			snapshots[d.Name] = d.snapshot
 		}
 	}
-	if len(snapshots) == 0 || w.r.backlog.Pending() {
+	if len(snapshots) == 0 || w.r.opts.Backlog.Pending() {
 		return nil
 	}
 	if err := w.flushTasks(); err != nil { // ends that came just before the heartbeat

@@ -8,9 +8,8 @@ import (
 
 // hasEventStream reports whether the project reads Celery's events, or will once its broker is back.
 func hasEventStream(tx store.Reader, projectNo int64) (has bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM brokers WHERE project_no = ?1 AND events)
-OR EXISTS (SELECT 1 FROM event_streams WHERE project_no = ?1 AND state <> 'off')`, projectNo).Scan(&has)
-	return has, err
+	return store.Scalar[bool](tx, `SELECT EXISTS (SELECT 1 FROM brokers WHERE project_no = ?1 AND events)
+OR EXISTS (SELECT 1 FROM event_streams WHERE project_no = ?1 AND state <> 'off')`, projectNo)
 }
 
 // retriesAmong returns those of the Celery tasks that a retry has made.

@@ -159,8 +159,8 @@ func (w *batch) insert(linked []waitingEvent) error {
 		w.event(e.ev, e.row)
 		if e.ev.No != 0 {
 			e.from.out.Accepted++
-			if e.ev.Kind == "schedule.snapshot" && w.r.snapshot != nil {
-				if err := w.r.snapshot(w.tx, w.g.peer, e.ev.OccurredAt, e.ev.Payload); err != nil {
+			if e.ev.Kind == "schedule.snapshot" && w.r.opts.OnSnapshot != nil {
+				if err := w.r.opts.OnSnapshot(w.tx, w.g.peer, e.ev.OccurredAt, e.ev.Payload); err != nil {
 					return err
 				}
 			}
@@ -223,8 +223,8 @@ func (w *batch) storeTasks() error {
 }
 
 // report tells the observer what was committed.
-func (w *batch) report(obs Observer) {
-	project := w.g.peer.ProjectID
+func (w *batch) report() {
+	obs, project := w.r.opts.Observer, w.g.peer.ProjectID
 	for key, n := range w.counts {
 		obs.EventsStored(project, key.engine, key.kind, n)
 	}

@@ -108,10 +108,9 @@ func outdateAround(tx *store.Tx, projectNo int64, tasks []*task.Task) error {
 		return nil
 	}
 	byID := func(a, b *task.Task) int { return bytes.Compare(a.ID[:], b.ID[:]) }
-	_, err := tx.Exec(`UPDATE task_segments SET state = 'stale' WHERE state <> 'stale' AND project_no = ?1 AND last_id >= ?2
+	return tx.Do(`UPDATE task_segments SET state = 'stale' WHERE state <> 'stale' AND project_no = ?1 AND last_id >= ?2
 AND last_id <= (SELECT coalesce(min(last_id), ?3) FROM task_segments WHERE project_no = ?1 AND last_id >= ?3)`,
 		projectNo, slices.MinFunc(tasks, byID).ID, slices.MaxFunc(tasks, byID).ID)
-	return err
 }
 
 // noteFailed notes the tasks of new failures and retries as changed, since their errors are indexed. A trigger would cost every event.

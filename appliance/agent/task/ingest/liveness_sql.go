@@ -85,15 +85,13 @@ func bindByStart(tx *store.Tx, p agent.Peer, start *ingestEvent) error {
 			return err
 		}
 	}
-	_, err := tx.Exec(sqlBindByStart, p.AgentNo, p.Worker, p.ProjectNo, start.Engine, start.wrk, start.at, host, tx.Now())
-	return err
+	return tx.Do(sqlBindByStart, p.AgentNo, p.Worker, p.ProjectNo, start.Engine, start.wrk, start.at, host, tx.Now())
 }
 
 // selectWorkerOfPeer names the worker that is bound to the peer's connection; "" unless there is exactly one.
 func selectWorkerOfPeer(tx store.Reader, p agent.Peer, engineName string) (name string, err error) {
-	err = tx.QueryRow(`SELECT iif(count(*) = 1, min(w.name), '') FROM agent_workers s CROSS JOIN workers w ON w.slot_no = s.agent_worker_no
-WHERE s.agent_no = ? AND s.worker_id = ? AND w.engine = ?`, p.AgentNo, p.Worker, engineName).Scan(&name)
-	return name, err
+	return store.Scalar[string](tx, `SELECT iif(count(*) = 1, min(w.name), '') FROM agent_workers s CROSS JOIN workers w ON w.slot_no = s.agent_worker_no
+WHERE s.agent_no = ? AND s.worker_id = ? AND w.engine = ?`, p.AgentNo, p.Worker, engineName)
 }
 
 // startedBefore reports whether the task may have an earlier start.
@@ -116,8 +114,7 @@ func startedBefore(tx store.Reader, start *ingestEvent) (found bool, err error) 
 
 // addJobQueue records that an RQ worker took a job from the queue, for the first 100 queues.
 func addJobQueue(tx *store.Tx, projectNo int64, worker, queue string) error {
-	_, err := tx.Exec(`UPDATE workers SET metadata = json_insert(metadata, '$.job_queues', json('[]'), '$.job_queues[#]', ?3)
+	return tx.Do(`UPDATE workers SET metadata = json_insert(metadata, '$.job_queues', json('[]'), '$.job_queues[#]', ?3)
 WHERE project_no = ?1 AND engine = 'rq' AND name = ?2 AND coalesce(json_array_length(metadata, '$.job_queues'), 0) < 100
 AND ?3 NOT IN (SELECT value FROM json_each(metadata, '$.job_queues'))`, projectNo, worker, queue)
-	return err
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent/task"
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/rawjson"
 	"signalbox/appliance/kit/truncate"
 )
@@ -169,15 +170,8 @@ func taskMayMove(t *task.Task, next string, e *TaskEvent, now time.Time) bool {
 	}
 	var latest time.Time
 	for _, p := range [...]*time.Time{t.FinishedAt, t.StartedAt, t.ReceivedAt} {
-		if p == nil {
-			continue
-		}
-		v := *p
-		if v.After(now) {
-			v = now
-		}
-		if v.After(latest) {
-			latest = v
+		if p != nil {
+			latest = clock.Later(latest, clock.Earlier(*p, now))
 		}
 	}
 	return !e.At.Before(latest)

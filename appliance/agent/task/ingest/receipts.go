@@ -38,7 +38,7 @@ func (w *batch) reportReceipts() error {
 		}
 		receipts = append(receipts, r)
 	}
-	if len(receipts) == 0 || w.r.receipts == nil {
+	if len(receipts) == 0 || w.r.opts.OnReceipts == nil {
 		return nil
 	}
 	projectNo := w.g.peer.ProjectNo
@@ -46,5 +46,5 @@ func (w *batch) reportReceipts() error {
 	if err != nil || !found {
 		return err
 	}
-	return w.r.receipts(w.tx, projectNo, receipts)
+	return w.r.opts.OnReceipts(w.tx, projectNo, receipts)
 }

@@ -52,7 +52,7 @@ func (r *Router) RecordEnd(tx *store.Tx, p agent.Peer, end End) error {
 		return err
 	}
 	w.afterCommit()
-	tx.AfterCommit(func() { w.report(r.obs) })
+	tx.AfterCommit(w.report)
 	return nil
 }
 
@@ -98,9 +98,7 @@ func raisedIn(traceback string) (class, message string) {
 func (row *taskRow) addDetails(end *history.Step, ev *ingestEvent) {
 	details := ev.task
 	details.At, details.Order = time.UnixMicro(end.Reports[0].At).UTC(), Current
-	var set Fields
-	row.task, set = ProjectTask(row.task, details, details.At)
-	row.set |= set
+	row.project(details, details.At)
 	if details.RuntimeMS != nil {
 		end.RuntimeMS = *details.RuntimeMS
 	}

@@ -111,27 +111,16 @@ type RouterOptions struct {
 // Router stores what verified frames say and answers one outcome each. Safe for concurrent use; the frames of one peer
 // must come from one goroutine, or their order is lost.
 type Router struct {
-	st        *store.DB
-	cmds      ResultApplier
-	hub       *wake.Hub
-	clock     clock.Clock
-	obs       Observer
-	failed    FailureHook
-	namedLate FailureHook
-	depths    DepthHook
-	snapshot  SnapshotHook
-	receipts  ReceiptHook
-	brokers   BrokerHook
-	backlog   *task.Backlog
-	trends    bool
-	lazy      bool
-	redact    *redact.Redactor
-	arguments *argument.Sealer
-	status    statusLimiter
-	streams   streams
-	notes     touchNotes
-	hints     taskHints
-	taskID    timeOrderedIDs
+	st      *store.DB
+	cmds    ResultApplier
+	hub     *wake.Hub
+	opts    RouterOptions
+	redact  *redact.Redactor
+	status  statusLimiter
+	streams streams
+	notes   touchNotes
+	hints   taskHints
+	taskID  timeOrderedIDs
 
 	workerStarts sync.Map // project number to time.Time; see LastWorkerStart
 	readings     sync.Map // project number to its latest BrokerReading
@@ -145,18 +134,15 @@ func NewRouter(st *store.DB, cmds ResultApplier, hub *wake.Hub, opts RouterOptio
 	if err != nil {
 		return nil, err
 	}
-	r := &Router{st: st, cmds: cmds, hub: hub, clock: opts.Clock, obs: opts.Observer, failed: opts.OnFailure, redact: redactor,
-		namedLate: opts.OnNamedLate, depths: opts.OnDepths, trends: opts.Trends, lazy: opts.Lazy, receipts: opts.OnReceipts,
-		snapshot: opts.OnSnapshot, brokers: opts.OnBrokers, backlog: opts.Backlog, arguments: opts.Arguments,
+	if opts.Clock == nil {
+		opts.Clock = clock.System()
+	}
+	if opts.Observer == nil {
+		opts.Observer = noObserver{}
+	}
+	return &Router{st: st, cmds: cmds, hub: hub, opts: opts, redact: redactor,
 		status: statusLimiter{seen: map[statusKey]statusCount{}},
-		notes:  touchNotes{at: map[touchKey]touchNote{}}}
-	if r.clock == nil {
-		r.clock = clock.System()
-	}
-	if r.obs == nil {
-		r.obs = noObserver{}
-	}
-	return r, nil
+		notes:  touchNotes{at: map[touchKey]touchNote{}}}, nil
 }
 
 // Dispatch stores the frames of one peer, in order, and returns one outcome each, in the same order. When it returns,
@@ -166,8 +152,8 @@ func NewRouter(st *store.DB, cmds ResultApplier, hub *wake.Hub, opts RouterOptio
 // The frames share a transaction, so that a group costs one commit. A frame that cannot be stored for good does not take
 // the others along: they then get a transaction each. Storage trouble makes the whole group Transient.
 func (r *Router) Dispatch(ctx context.Context, p agent.Peer, frames []agent.Frame) []agent.Outcome {
-	out, reconnect := r.backlog.Screen(p, frames)
-	dec := r.newDecoder(p, r.clock.Now())
+	out, reconnect := r.opts.Backlog.Screen(p, frames)
+	dec := r.newDecoder(p, r.opts.Clock.Now())
 	for from := 0; from < len(frames); {
 		g := group{peer: p, receivedAt: dec.now}
 		next := from
@@ -206,15 +192,15 @@ func (r *Router) Dispatch(ctx context.Context, p agent.Peer, frames []agent.Fram
 
 // followBacklog tells the backlog how old the stored frames of a late sender were, by its own clock.
 func (r *Router) followBacklog(g *group) {
-	if !r.backlog.IsCatchingUp(g.peer) {
+	if !r.opts.Backlog.IsCatchingUp(g.peer) {
 		return
 	}
 	for i := range g.frames {
 		pf := &g.frames[i]
 		if n := len(pf.events); n > 0 {
-			r.backlog.Stored(g.peer, pf.frame.At.Sub(pf.events[n-1].at), true)
+			r.opts.Backlog.Stored(g.peer, pf.frame.At.Sub(pf.events[n-1].at), true)
 		} else if ahead, _ := pf.frame.Payload.Get("buffer_size").Int64(); ahead < sendWindow && !pf.heartbeat.FlushedAt.IsZero() {
-			r.backlog.Stored(g.peer, pf.frame.At.Sub(pf.heartbeat.FlushedAt), false)
+			r.opts.Backlog.Stored(g.peer, pf.frame.At.Sub(pf.heartbeat.FlushedAt), false)
 		}
 	}
 }
@@ -245,7 +231,7 @@ func (r *Router) settle(ctx context.Context, g *group, err error) {
 		}
 	case len(g.frames) == 1:
 		g.frames[0].fail(err)
-		r.obs.FrameDropped(g.peer, g.frames[0].frame.Type, err)
+		r.opts.Observer.FrameDropped(g.peer, g.frames[0].frame.Type, err)
 	default:
 		r.runApart(ctx, g)
 	}
@@ -271,7 +257,7 @@ func (r *Router) storeRetrying(ctx context.Context, g *group) error {
 		if err == nil || !isTransient(err) || attempt == resultAttempts || !g.mustPersist() || ctx.Err() != nil {
 			return err
 		}
-		if !loop.Sleep(ctx, r.clock, resultPause*time.Duration(attempt)) {
+		if !loop.Sleep(ctx, r.opts.Clock, resultPause*time.Duration(attempt)) {
 			return err
 		}
 	}
@@ -297,7 +283,7 @@ func (r *Router) laneOf(g *group) writeLane {
 }
 
 func (r *Router) lazyLane() writeLane {
-	if r.lazy {
+	if r.opts.Lazy {
 		return r.st.Lazy()
 	}
 	return r.st
@@ -327,7 +313,7 @@ func (w *groupWrite) finish(err error) error {
 	if err != nil {
 		w.g.standing = PeerStanding{}
 	} else if w.ingest != nil {
-		w.ingest.report(w.r.obs)
+		w.ingest.report()
 	}
 	return err
 }

@@ -16,10 +16,10 @@ const maxDeferredEvents = 32
 //
 // It returns nil, and has done nothing, if the frames need a Dispatch.
 func (r *Router) Defer(p agent.Peer, frames []agent.Frame, delay time.Duration) (wait func() []agent.Outcome) {
-	if !areRoutine(frames) || r.backlog.Pending() {
+	if !areRoutine(frames) || r.opts.Backlog.Pending() {
 		return nil
 	}
-	dec := r.newDecoder(p, r.clock.Now())
+	dec := r.newDecoder(p, r.opts.Clock.Now())
 	before := r.streams.get(dec.process)
 	dec.newest = before
 	g := &group{peer: p, receivedAt: dec.now}

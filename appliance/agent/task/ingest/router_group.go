@@ -29,12 +29,7 @@ func (g *group) isRefusedForNow() bool {
 }
 
 func (g *group) writes() bool {
-	for i := range g.frames {
-		if g.frames[i].do != doNothing {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(g.frames, func(pf preparedFrame) bool { return pf.do != doNothing })
 }
 
 // isOnlySignsOfLife reports whether the group may take the lazy lane, where all news is stored at once except a status sample. The
@@ -50,15 +45,8 @@ func (g *group) isOnlySignsOfLife() bool {
 
 // mustPersist reports whether the group holds what its sender never sends again.
 func (g *group) mustPersist() bool {
-	if g.peer.Transport != agent.WebSocket {
-		return false
-	}
-	for i := range g.frames {
-		if d := g.frames[i].do; d == doAck || d == doResult {
-			return true
-		}
-	}
-	return false
+	return g.peer.Transport == agent.WebSocket &&
+		slices.ContainsFunc(g.frames, func(pf preparedFrame) bool { return pf.do == doAck || pf.do == doResult })
 }
 
 // work is what a frame asks the transaction to do.
@@ -113,13 +101,13 @@ func (r *Router) prepare(dec *eventDecoder, p agent.Peer, f *agent.Frame) prepar
 	case task.FrameAgentStatus:
 		var ok bool
 		if !r.status.allow(p, dec.now) {
-			r.obs.StatusDropped(p)
+			r.opts.Observer.StatusDropped(p)
 		} else if pf.status, pf.loss, ok = readAgentStatus(f.Payload, r.redact); ok {
 			pf.do = doStatus
 			pf.statusIdentity = identifyStatus(p, f.Payload)
 			pf.repeatsStatus = r.status.repeats(p, pf.statusIdentity)
 		} else {
-			r.obs.StatusDropped(p)
+			r.opts.Observer.StatusDropped(p)
 		}
 	case task.FrameCommandAck:
 		pf.do = doAck
@@ -135,7 +123,7 @@ func (r *Router) prepare(dec *eventDecoder, p agent.Peer, f *agent.Frame) prepar
 // logFrame hands a frame over for the log, without its secrets.
 func (r *Router) logFrame(p agent.Peer, f agent.Frame) {
 	f.Payload = reparse([]byte(r.redact.JSON(f.Payload)))
-	r.obs.FrameLogged(p, f)
+	r.opts.Observer.FrameLogged(p, f)
 }
 
 // maskResult masks the payload of a command_result, which may quote a task's exception or a broker's URL.
@@ -167,7 +155,7 @@ func (r *Router) prepareEvents(dec *eventDecoder, pf *preparedFrame) {
 		pf.do = doNothing
 		pf.out.Verdict = agent.Drop
 		pf.out.Message = "event_batch: events is not a list"
-		r.obs.FrameDropped(dec.peer, pf.frame.Type, fault.Field("events", "must be a list"))
+		r.opts.Observer.FrameDropped(dec.peer, pf.frame.Type, fault.Field("events", "must be a list"))
 		return
 	}
 	pf.out.Received = list.Len()

@@ -49,11 +49,11 @@ type Stream struct {
 
 // Subscribed records that the server listens from now on, which closes the open gap.
 func (r *Router) Subscribed(ctx context.Context, projectNo int64, projectID uuid.UUID) (*Stream, error) {
-	if r.backlog.Holding() {
+	if r.opts.Backlog.Holding() {
 		return nil, ErrHeldBack
 	}
-	now := r.clock.Now()
-	s := &Stream{r: r, workers: map[string]*streamWorker{}, began: r.clock.Elapsed(), savedAt: r.clock.Elapsed(), heardUntil: now,
+	now := r.opts.Clock.Now()
+	s := &Stream{r: r, workers: map[string]*streamWorker{}, began: r.opts.Clock.Elapsed(), savedAt: r.opts.Clock.Elapsed(), heardUntil: now,
 		changed: map[*streamWorker]bool{}, peer: agent.Peer{ProjectNo: projectNo, ProjectID: projectID, SessionStartedAt: now}}
 	err := r.st.Update(ctx, "listen to Celery's events", func(tx *store.Tx) (err error) {
 		s.peer.AgentNo, err = setStreamListening(tx, projectNo, now)
@@ -146,7 +146,7 @@ func (s *Stream) store(ctx context.Context, lane writeLane, steps []streamStep) 
 	if len(steps) == 0 {
 		return nil
 	}
-	if s.r.backlog.Holding() {
+	if s.r.opts.Backlog.Holding() {
 		return ErrHeldBack
 	}
 	var w *batch
@@ -172,7 +172,7 @@ func (s *Stream) store(ctx context.Context, lane writeLane, steps []streamStep) 
 		return nil
 	})
 	if err == nil {
-		w.report(s.r.obs)
+		w.report()
 	}
 	return err
 }

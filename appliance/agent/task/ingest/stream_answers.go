@@ -64,7 +64,7 @@ func (s *Stream) weighAnswers() (steps []streamStep) {
 	}
 	for _, answers := range call.Answers {
 		if slices.ContainsFunc(answers[EnableEvents], saysEventsWereOff) {
-			s.unreportedAt = s.r.clock.Now()
+			s.unreportedAt = s.r.opts.Clock.Now()
 		}
 	}
 	var mute int
@@ -214,5 +214,5 @@ func (r *Router) UnreportedAt(projectNo int64) time.Time { return r.RosterOf(pro
 
 // HearsWorkers reports whether an event of a worker has just come through the project's broker.
 func (r *Router) HearsWorkers(projectNo int64) bool {
-	return r.clock.Now().Sub(r.RosterOf(projectNo).heardAt).Abs() < task.MinSilence
+	return r.opts.Clock.Now().Sub(r.RosterOf(projectNo).heardAt).Abs() < task.MinSilence
 }

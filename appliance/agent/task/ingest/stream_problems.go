@@ -33,7 +33,7 @@ func (s *Stream) Skip(skipped celeryevent.Skipped) {
 	for reason, n := range skipped {
 		if n > 0 {
 			s.problems.skipped[reason] += n
-			s.problems.skippedAt[reason] = s.r.clock.Elapsed()
+			s.problems.skippedAt[reason] = s.r.opts.Clock.Elapsed()
 			s.problems.heardAny = true
 		}
 	}

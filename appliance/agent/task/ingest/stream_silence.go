@@ -34,14 +34,14 @@ type BrokerReading struct {
 
 // Read takes a reading of the project's broker.
 func (r *Router) Read(projectNo int64, reading BrokerReading) {
-	reading.at = r.clock.Now()
+	reading.at = r.opts.Clock.Now()
 	r.readings.Store(projectNo, reading)
 }
 
 // readingOf is zero if there is no recent one.
 func (r *Router) readingOf(projectNo int64) BrokerReading {
 	stored, _ := r.readings.Load(projectNo)
-	if reading, _ := stored.(BrokerReading); r.clock.Now().Sub(reading.at).Abs() <= readingLasts {
+	if reading, _ := stored.(BrokerReading); r.opts.Clock.Now().Sub(reading.at).Abs() <= readingLasts {
 		return reading
 	}
 	return BrokerReading{}

@@ -32,12 +32,10 @@ func setStreamProgress(tx *store.Tx, projectNo int64, heardUntil time.Time) erro
 }
 
 func setStreamProblem(tx *store.Tx, projectNo int64, problem string, skipped int64) error {
-	_, err := tx.Exec(`UPDATE event_streams SET problem = ?, unreadable = ? WHERE project_no = ?`, problem, skipped, projectNo)
-	return err
+	return tx.Do(`UPDATE event_streams SET problem = ?, unreadable = ? WHERE project_no = ?`, problem, skipped, projectNo)
 }
 
 // setCountingSince keeps an earlier time.
 func setCountingSince(tx *store.Tx, projectNo int64, since time.Time) error {
-	_, err := tx.Exec(`UPDATE event_streams SET counting_since = ? WHERE project_no = ? AND counting_since IS NULL`, since, projectNo)
-	return err
+	return tx.Do(`UPDATE event_streams SET counting_since = ? WHERE project_no = ? AND counting_since IS NULL`, since, projectNo)
 }

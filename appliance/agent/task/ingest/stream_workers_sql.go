@@ -29,8 +29,7 @@ func setStreamWorkerOnline(tx *store.Tx, projectNo int64, name string, p *stream
 		return err
 	}
 	outlived := clock.Later(p.heardAt.Add(-heartbeatDelay), p.startedAt)
-	_, err := tx.Exec(sqlStreamWorkerOnline, uuid.New(), projectNo, name, p.pid, p.heardAt, active, tx.Now(), outlived)
-	return err
+	return tx.Do(sqlStreamWorkerOnline, uuid.New(), projectNo, name, p.pid, p.heardAt, active, tx.Now(), outlived)
 }
 
 const sqlCeleryWorker = ` WHERE project_no = ?1 AND engine = 'celery' AND name = ?2`
@@ -44,8 +43,7 @@ AND offline_reason IS NOT ?3 AND (by_stream OR offline_reason = 'unresponsive' O
 func setStreamWorker(tx *store.Tx, projectNo int64, w *streamWorker) error {
 	p, heard := w.representative(), w.heard()
 	if len(heard) == 0 {
-		_, err := tx.Exec(sqlStreamWorkerUnheard, projectNo, w.name, string(p.end), p.heardAt, p.active, tx.Now())
-		return err
+		return tx.Do(sqlStreamWorkerUnheard, projectNo, w.name, string(p.end), p.heardAt, p.active, tx.Now())
 	}
 	var active int64
 	for _, p := range heard {
@@ -66,23 +64,20 @@ func setStreamWorker(tx *store.Tx, projectNo int64, w *streamWorker) error {
 	if !p.eventsOff() && !p.sendsEvents {
 		return nil
 	}
-	_, err := tx.Exec(`UPDATE workers SET events_off_since = iif(?3, ?4, NULL)`+sqlCeleryWorker+` AND ?3 = (events_off_since IS NULL)`,
+	return tx.Do(`UPDATE workers SET events_off_since = iif(?3, ?4, NULL)`+sqlCeleryWorker+` AND ?3 = (events_off_since IS NULL)`,
 		projectNo, w.name, p.eventsOff(), tx.Now())
-	return err
 }
 
 // setWorkerSetup leaves the report of an agent, which has more.
 func setWorkerSetup(tx *store.Tx, projectNo int64, name string, setup workerSetup) error {
-	_, err := tx.Exec(`UPDATE workers SET queues = ?3, lists_queues = 1, concurrency = nullif(?4, 0),
+	return tx.Do(`UPDATE workers SET queues = ?3, lists_queues = 1, concurrency = nullif(?4, 0),
 report = iif(by_stream AND report ->> 'heard_at' IS NULL, ?5, report)`+sqlCeleryWorker, projectNo, name, setup.queues, setup.concurrency, setup.report)
-	return err
 }
 
 // countCrash ends the count unless the process has crashed.
 func countCrash(tx *store.Tx, projectNo int64, name string, crashed bool, at time.Time) error {
-	_, err := tx.Exec(`UPDATE workers SET crashes = iif(?3, crashes + 1, 0), crashed_at = iif(?3, ?4, crashed_at)`+sqlCeleryWorker+` AND by_stream`,
+	return tx.Do(`UPDATE workers SET crashes = iif(?3, crashes + 1, 0), crashed_at = iif(?3, ?4, crashed_at)`+sqlCeleryWorker+` AND by_stream`,
 		projectNo, name, crashed, at)
-	return err
 }
 
 // processKey identifies a process of a worker, but for containers, where pids repeat.
@@ -101,15 +96,13 @@ func insertStreamProcess(tx *store.Tx, projectNo int64, name string, p *streamPr
 	if err := setStreamWorkerOnline(tx, projectNo, name, p, p.active); err != nil || !isNew {
 		return err
 	}
-	_, err = tx.Exec(`UPDATE workers SET metadata = iif(json_valid(metadata), json_set(metadata, `+task.SQLProcessStart+`, ?3), metadata),
+	return tx.Do(`UPDATE workers SET metadata = iif(json_valid(metadata), json_set(metadata, `+task.SQLProcessStart+`, ?3), metadata),
 queues = iif(lists_queues AND by_stream, '[]', queues), report = iif(report ->> 'heard_at', report, NULL), lists_queues = 0`+sqlCeleryWorker,
 		projectNo, name, p.sentAt)
-	return err
 }
 
 func deleteStreamProcess(tx *store.Tx, projectNo int64, key processKey) error {
-	_, err := tx.Exec(`DELETE FROM event_stream_processes WHERE project_no = ? AND worker = ? AND pid = ?`, projectNo, key.worker, key.pid)
-	return err
+	return tx.Do(`DELETE FROM event_stream_processes WHERE project_no = ? AND worker = ? AND pid = ?`, projectNo, key.worker, key.pid)
 }
 
 // selectStreamProcesses returns the since of each.
@@ -126,7 +119,6 @@ func selectStreamProcesses(tx store.Reader, projectNo int64) (map[processKey]tim
 
 // giveUpUnheardWorkers ends the wait for the workers from before a gap. Each is an outage, unless it has a successor.
 func giveUpUnheardWorkers(tx *store.Tx, projectNo int64) error {
-	_, err := tx.Exec(`UPDATE workers SET offline_reason = 'left_in_gap', updated_at = ? WHERE project_no = ? AND offline_reason = 'not_listening'`,
+	return tx.Do(`UPDATE workers SET offline_reason = 'left_in_gap', updated_at = ? WHERE project_no = ? AND offline_reason = 'not_listening'`,
 		tx.Now(), projectNo)
-	return err
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"sync"
+	"time"
 
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/task/history"
@@ -76,6 +77,13 @@ type taskRow struct {
 	log      *history.History // nil: not decoded yet
 	labeled  []labeledAttempt // counted earlier, and named by this transaction
 	presumed []workerEnd      // changes to workers' counters for ends that named no worker
+}
+
+// project applies an event to the task, and notes which fields are to be written.
+func (row *taskRow) project(e TaskEvent, now time.Time) {
+	var set Fields
+	row.task, set = ProjectTask(row.task, e, now)
+	row.set |= set
 }
 
 func (row *taskRow) history() *history.History {

@@ -26,9 +26,8 @@ WHERE iif(slot_no IS NULL AND NOT by_stream,
 
 // touchWorker creates the row of a worker or moves its heartbeat forward.
 func touchWorker(tx *store.Tx, projectNo int64, id uuid.UUID, w WorkerTouch) error {
-	_, err := tx.Exec(sqlTouchWorker, id[:], projectNo, w.Engine, w.Name, w.State, w.At.UnixMicro(), tx.Now().UnixMicro(), w.TaskNo,
+	return tx.Do(sqlTouchWorker, id[:], projectNo, w.Engine, w.Name, w.State, w.At.UnixMicro(), tx.Now().UnixMicro(), w.TaskNo,
 		task.WorkerSilence.Microseconds())
-	return err
 }
 
 // The counters stop at 0 because a worker may have been pruned and created again before an end is taken back.
@@ -40,8 +39,7 @@ WHERE project_no = ?1 AND engine = ?2 AND name = ?3`
 
 // countWorkerTasks adds to the counters of a worker. Processed are the tasks that succeeded or failed.
 func countWorkerTasks(tx *store.Tx, projectNo int64, engine, name string, n WorkerTally) error {
-	_, err := tx.Exec(sqlCountWorkerTasks, projectNo, engine, name, n.Succeeded, n.Failed, n.Retried, n.LastAt, n.LastTaskID)
-	return err
+	return tx.Do(sqlCountWorkerTasks, projectNo, engine, name, n.Succeeded, n.Failed, n.Retried, n.LastAt, n.LastTaskID)
 }
 
 const sqlSetWorkerDetails = `INSERT INTO workers (id, project_no, engine, name, hostname, pid, concurrency, queues, state,
@@ -76,9 +74,8 @@ func SetWorkerDetails(tx *store.Tx, projectNo int64, id uuid.UUID, d *WorkerDeta
 	if err != nil || isSame {
 		return err
 	}
-	_, err = tx.Exec(sqlSetWorkerDetails, id[:], projectNo, d.Engine, d.Name, d.PID, d.Concurrency, queues,
+	return tx.Do(sqlSetWorkerDetails, id[:], projectNo, d.Engine, d.Name, d.PID, d.Concurrency, queues,
 		tx.Now().UnixMicro(), d.Active, metadata, d.slotNo)
-	return err
 }
 
 const sqlTouchQueue = `INSERT INTO queues (id, project_no, engine, name, pending_count, last_seen_at, created_at, broker_type)
@@ -99,8 +96,7 @@ func touchQueue(tx *store.Tx, projectNo int64, id uuid.UUID, engine, name, broke
 	if err != nil || isSame {
 		return err
 	}
-	_, err = tx.Exec(sqlTouchQueue, id[:], projectNo, engine, name, depth, tx.Now().UnixMicro(), broker)
-	return err
+	return tx.Do(sqlTouchQueue, id[:], projectNo, engine, name, depth, tx.Now().UnixMicro(), broker)
 }
 
 // countedQueues are those whose depth the server has read from the broker.

@@ -94,14 +94,14 @@ func (r *Service) RelatedTo(ctx context.Context, projectNo int64, engine, taskID
 		if rel.RetryOf, err = retry.ThatMade(tx, projectNo, t.Engine, t.TaskID); err != nil {
 			return err
 		}
-		rel.RetryStatus, err = retry.Target{ProjectNo: projectNo, Engine: t.Engine, TaskID: t.TaskID}.FullStatus(tx, 0)
-		if err != nil {
+		target := retry.Target{ProjectNo: projectNo, Engine: t.Engine, TaskID: t.TaskID}
+		if rel.RetryStatus, err = target.FullStatus(tx, 0); err != nil {
 			return err
 		}
-		if rel.Work, err = (retry.Target{ProjectNo: projectNo, Engine: t.Engine, TaskID: t.TaskID}).Work(tx, rel.RetryStatus); err != nil {
+		if rel.Work, err = target.Work(tx, rel.RetryStatus); err != nil {
 			return err
 		}
-		if rel.Terms, err = (retry.Target{ProjectNo: projectNo, Engine: t.Engine, TaskID: t.TaskID}).Terms(tx); err != nil {
+		if rel.Terms, err = target.Terms(tx); err != nil {
 			return err
 		}
 		rel.Method, rel.PastExpiry = rel.Terms.Method(tx.Now(), retry.Wish{}), rel.Terms.HasExpired(tx.Now())

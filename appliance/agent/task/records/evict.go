@@ -86,8 +86,8 @@ func (w *evictionWalk) fill(ctx context.Context, st store.Lane) error {
 // failed and revoked tasks; each oldest first, over all projects. A task and its events go in one transaction. It frees less
 // when all that is left is recent, unfinished or needed by other work.
 func (r *Service) Evict(ctx context.Context, bytes int64) (freed int64, err error) {
-	var last int64
-	if err := r.st.View(ctx, func(tx store.Reader) (err error) { last, err = task.QuerySequence(tx, "events"); return err }); err != nil {
+	last, err := store.Get(ctx, r.st, func(tx store.Reader) (int64, error) { return task.QuerySequence(tx, "events") })
+	if err != nil {
 		return 0, err
 	}
 	last -= keptEvents

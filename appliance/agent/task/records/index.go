@@ -61,11 +61,7 @@ func (r *Service) IndexTasks(ctx context.Context) (indexed int, more bool, err e
 	x := &r.indexer
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	var seg *segment
-	err = r.st.View(ctx, func(tx store.Reader) (err error) {
-		seg, err = x.next(tx)
-		return err
-	})
+	seg, err := store.Get(ctx, r.st, x.next)
 	if err != nil || seg == nil {
 		x.projectNo, x.after = 0, uuid.Nil
 		return 0, false, err
@@ -194,9 +190,7 @@ func (b *segmentBuilder) add(t *indexedTask) {
 	if b.tasks == 0 {
 		b.firstID, b.baseNo, b.oldestAt = t.id, t.no, t.createdAt
 	}
-	if t.createdAt.Before(b.oldestAt) {
-		b.oldestAt = t.createdAt
-	}
+	b.oldestAt = clock.Earlier(b.oldestAt, t.createdAt)
 	b.newestAt = clock.Later(b.newestAt, t.createdAt)
 	offset := t.no - b.baseNo
 	for _, label := range t.labels {

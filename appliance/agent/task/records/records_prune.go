@@ -180,8 +180,8 @@ func (r *Service) SweepWorkers(ctx context.Context) (n int, err error) {
 		return 0, nil
 	}
 	before := r.clock.Now().Add(-task.WorkerSilence)
-	var any bool
-	if err := r.st.View(ctx, func(tx store.Reader) (err error) { any, err = anyWorkerSilent(tx, before); return err }); err != nil || !any {
+	isDue, err := store.Get(ctx, r.st, func(tx store.Reader) (bool, error) { return anyWorkerSilent(tx, before) })
+	if err != nil || !isDue {
 		return 0, err
 	}
 	return sliced.Update(ctx, r.st, "silence workers", pruneSlice, func(tx *store.Tx) (int, error) {

@@ -69,11 +69,7 @@ func (t *MarkedTask) probe() Probe { return Probe{t.projectNo, t.Engine, t.TaskI
 // Check takes all steps that are due. It writes nothing when there are none.
 func (w *LossWatch) Check(ctx context.Context) error {
 	for !w.backlog.Pending() {
-		var changes []lossChange
-		err := w.st.View(ctx, func(tx store.Reader) (err error) {
-			changes, err = w.plan(tx)
-			return err
-		})
+		changes, err := store.Get(ctx, w.st, w.plan)
 		if err != nil || len(changes) == 0 {
 			return err
 		}

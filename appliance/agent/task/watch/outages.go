@@ -37,11 +37,7 @@ func (o *OutageWatch) Check(ctx context.Context) (n int, err error) {
 		return 0, err
 	}
 	for _, p := range projects {
-		var changes []outageChange
-		err := o.st.View(ctx, func(tx store.Reader) (err error) {
-			changes, err = o.changes(tx, p.ProjectNo)
-			return err
-		})
+		changes, err := store.Get(ctx, o.st, func(tx store.Reader) ([]outageChange, error) { return o.changes(tx, p.ProjectNo) })
 		if err == nil && len(changes) > 0 {
 			err = o.st.Update(ctx, "worker outages", func(tx *store.Tx) (err error) {
 				changes, err = o.changes(tx, p.ProjectNo) // a worker may have come back since the snapshot
