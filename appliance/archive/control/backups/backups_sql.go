@@ -16,9 +16,8 @@ import (
 
 func selectBackups(tx store.Reader) ([]*Backup, error) {
 	return store.All(tx, func(row *store.Row) (*Backup, error) {
-		b, progress := &Backup{}, ""
-		err := row.Scan(&b.No, &b.ID, &b.policyNo, &b.SourceRoot, &b.Replicates, &b.Upstream, &b.Target, &b.TargetRoot, &progress)
-		return b, cmp.Or(err, store.FromJSON(progress, &b.Progress))
+		b := &Backup{}
+		return b, row.Scan(&b.No, &b.ID, &b.policyNo, &b.SourceRoot, &b.Replicates, &b.Upstream, &b.Target, &b.TargetRoot, store.JSON(&b.Progress))
 	}, `SELECT backup_no, id, batch_no, source_root, upstream IS NOT NULL, coalesce(upstream, ''), target, target_root, progress
 		FROM archive_backups ORDER BY backup_no`)
 }
@@ -34,20 +33,13 @@ func deleteBackup(tx *store.Tx, no int64) error {
 
 // updateProgress changes what is stored now. Its error ends the work of a backup that was removed meanwhile.
 func updateProgress(tx *store.Tx, id uuid.UUID, change func(*Progress) error) (p Progress, err error) {
-	var text string
-	if found, err := store.Found(tx.QueryRow(`SELECT progress FROM archive_backups WHERE id = ?`, id).Scan(&text)); !found {
+	if found, err := store.Found(tx.QueryRow(`SELECT progress FROM archive_backups WHERE id = ?`, id).Scan(store.JSON(&p))); !found {
 		return p, cmp.Or(err, error(fault.New(fault.NotFound, "the backup was removed")))
-	}
-	if err := store.FromJSON(text, &p); err != nil {
-		return p, err
 	}
 	if err := change(&p); err != nil {
 		return p, err
 	}
-	if text, err = store.JSONText(p); err == nil {
-		err = tx.Do(`UPDATE archive_backups SET progress = ? WHERE id = ?`, text, id)
-	}
-	return p, err
+	return p, tx.Do(`UPDATE archive_backups SET progress = ? WHERE id = ?`, store.JSON(p), id)
 }
 
 func selectSnapshotNumbers(tx store.Reader, backupNo int64) ([]uint64, error) {

@@ -57,10 +57,7 @@ type oldRule struct {
 
 func selectOldRules(tx store.Reader) ([]oldRule, error) {
 	return store.All(tx, func(row *store.Row) (r oldRule, err error) {
-		var text string
-		if err = row.Scan(&text); err == nil {
-			err = store.FromJSON(text, &r)
-		}
+		err = row.Scan(store.JSON(&r))
 		return r, err
 	}, `SELECT rule FROM archive_policies`)
 }

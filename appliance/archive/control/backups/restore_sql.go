@@ -1,7 +1,6 @@
 package backups
 
 import (
-	"cmp"
 	"time"
 
 	"signalbox/appliance/archive/control/batch"
@@ -10,10 +9,8 @@ import (
 
 func selectRestores(tx store.Reader, where string, args ...any) ([]*Restore, error) {
 	return store.All(tx, func(row *store.Row) (*Restore, error) {
-		r, state, plan := &Restore{}, "", ""
-		err := row.Scan(&r.ID, &state, &plan, &r.CreatedBy, &r.CreatedAt, &r.UpdatedAt)
-		r.State = RestoreState(state)
-		return r, cmp.Or(err, store.FromJSON(plan, &r.Plan))
+		r := &Restore{}
+		return r, row.Scan(&r.ID, &r.State, store.JSON(&r.Plan), &r.CreatedBy, &r.CreatedAt, &r.UpdatedAt)
 	}, `SELECT id, state, plan, created_by, created_at, updated_at FROM archive_restores WHERE `+where+` ORDER BY created_at`, args...)
 }
 
@@ -44,12 +41,8 @@ func isBesideTaken(tx store.Reader, name string) (taken bool, err error) {
 }
 
 func putRestore(tx *store.Tx, r *Restore) error {
-	plan, err := store.JSONText(r.Plan)
-	if err == nil {
-		err = tx.Do(`INSERT INTO archive_restores (id, state, plan, created_by, created_at, updated_at) VALUES (?1, ?2, ?3, ?4, ?5, ?6)
-			ON CONFLICT DO UPDATE SET state = ?2, plan = ?3, updated_at = ?6`, r.ID, string(r.State), plan, r.CreatedBy, r.CreatedAt, tx.Now())
-	}
-	return err
+	return tx.Do(`INSERT INTO archive_restores (id, state, plan, created_by, created_at, updated_at) VALUES (?1, ?2, ?3, ?4, ?5, ?6)
+		ON CONFLICT DO UPDATE SET state = ?2, plan = ?3, updated_at = ?6`, r.ID, string(r.State), store.JSON(r.Plan), r.CreatedBy, r.CreatedAt, tx.Now())
 }
 
 func deletePreviews(tx *store.Tx, before time.Time) (int, error) {

@@ -3,8 +3,6 @@ package batch
 import (
 	"time"
 
-	"github.com/google/uuid"
-
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/jobsql"
 	"signalbox/store"
@@ -14,10 +12,8 @@ const itemSelect = `SELECT item_no, batch_no, position, name, state, source_daem
 	agreed, detail, tries, retry_at, holder_id, coalesce(job_no, 0), ended_at FROM archive_batch_items `
 
 func scanItem(row *store.Row) (it Item, err error) {
-	var holder uuid.NullUUID
 	err = row.Scan(&it.No, &it.BatchNo, &it.Position, &it.Name, &it.State, &it.SourceNo, &it.TargetNo, store.JSON(&it.Request), &it.Content, &it.Bytes,
-		&it.Root, &it.RootBytes, store.JSON(&it.Agreed), &it.Detail, &it.Tries, &it.RetryAt, &holder, &it.JobNo, &it.EndedAt)
-	it.Holder = holder.UUID
+		&it.Root, &it.RootBytes, store.JSON(&it.Agreed), &it.Detail, &it.Tries, &it.RetryAt, &it.Holder, &it.JobNo, &it.EndedAt)
 	return it, err
 }
 

@@ -52,10 +52,9 @@ func commandsBetween(tx store.Reader, low, high uuid.UUID, limit int) ([]uuid.UU
 
 // commandOwners returns the name of the command's daemon, and the id of its job; uuid.Nil: it is of no job.
 func commandOwners(tx store.Reader, commandNo int64) (daemon string, job uuid.UUID, err error) {
-	var id uuid.NullUUID
 	err = tx.QueryRow(`SELECT d.name, j.id FROM daemon_commands c JOIN daemons d ON d.daemon_no = c.daemon_no
-		LEFT JOIN archive_jobs j ON j.job_no = c.job_no WHERE c.command_no = ?`, commandNo).Scan(&daemon, &id)
-	return daemon, id.UUID, err
+		LEFT JOIN archive_jobs j ON j.job_no = c.job_no WHERE c.command_no = ?`, commandNo).Scan(&daemon, &job)
+	return daemon, job, err
 }
 
 // OfJob returns every command of the job, oldest first.

@@ -50,10 +50,6 @@ func renewComparisonsWith(tx *store.Tx, copied place, isNew bool) error {
 
 // putComparison does not bring back a row that a change of its policy has deleted meanwhile.
 func putComparison(tx *store.Tx, d dueComparison, sourceState string, difference *folder.Difference) error {
-	text, err := store.JSONText(difference)
-	if err != nil {
-		return err
-	}
 	if d.PolicyNo == 0 && d.JobNo == 0 {
 		if err := insertWishes(tx, []Wish{d.Wish}); err != nil {
 			return err
@@ -61,7 +57,7 @@ func putComparison(tx *store.Tx, d dueComparison, sourceState string, difference
 	}
 	return tx.Do(`UPDATE archive_comparisons SET content = ?7, source_state = ?8, copy_state = ?9, difference = ?10, compared_at = ?11
 		WHERE `+isWish,
-		d.args(d.Key, sourceState, stateOfFolder(d.copy.summary), text, tx.Now())...)
+		d.args(d.Key, sourceState, stateOfFolder(d.copy.summary), store.JSON(difference), tx.Now())...)
 }
 
 // Comparison is a row of archive_comparisons.
@@ -78,12 +74,9 @@ func selectComparisons(tx store.Reader, key string) ([]*Comparison, error) {
 		only, args = ` WHERE content = ?`, []any{key}
 	}
 	return store.All(tx, func(row *store.Row) (*Comparison, error) {
-		c, text := &Comparison{}, ""
-		if err := row.Scan(&c.DaemonNo, &c.ResourceID, &c.CopyDaemonNo, &c.CopyResourceID, &c.PolicyNo, &c.JobNo, &c.Key, &c.sourceState,
-			&c.copyState, &text); err != nil {
-			return nil, err
-		}
-		return c, store.FromJSON(text, &c.Difference)
+		c := &Comparison{}
+		return c, row.Scan(&c.DaemonNo, &c.ResourceID, &c.CopyDaemonNo, &c.CopyResourceID, &c.PolicyNo, &c.JobNo, &c.Key, &c.sourceState,
+			&c.copyState, store.JSON(&c.Difference))
 	}, `SELECT `+wishColumns+`, content, source_state, copy_state, difference FROM archive_comparisons`+only, args...)
 }
 
@@ -175,11 +168,8 @@ func (s *Service) dueComparisons(tx store.Reader) (due []dueComparison, err erro
 func selectIgnored(tx store.Reader) (map[int64][]string, error) {
 	all := map[int64][]string{}
 	return all, store.Each(tx, func(row *store.Row) error {
-		no, text, patterns := int64(0), "", []string(nil)
-		if err := row.Scan(&no, &text); err != nil {
-			return err
-		}
-		err := store.FromJSON(text, &patterns)
+		no, patterns := int64(0), []string(nil)
+		err := row.Scan(&no, store.JSON(&patterns))
 		all[no] = patterns
 		return err
 	}, `SELECT batch_no, coalesce(rule -> 'ignore', '[]') FROM archive_policies`)

@@ -24,14 +24,11 @@ const (
 )
 
 func scanRequest(row *store.Row) (r Request, err error) {
-	var (
-		epoch, snapshot uuid.NullUUID
-		revision        int64
-	)
+	var revision int64
 	err = row.Scan(&r.No, &r.ID, &r.Daemon.No, &r.Daemon.ID, &r.Scope, &r.Purpose, archive.Column(&r.Query), &r.State, &r.Faults, &r.Restarts,
-		archive.Column(&r.Error), &r.CreatedAt, &r.FirstQuery, &epoch, &revision, &r.Entries, &r.LastIndex, &r.ContentRevision, &r.CommandNo,
-		&r.Page, &snapshot, &r.Chunks, &r.PageEntries, &r.DueAt)
-	r.Epoch, r.Snapshot, r.Revision = epoch.UUID, snapshot.UUID, uint64(revision)
+		archive.Column(&r.Error), &r.CreatedAt, &r.FirstQuery, &r.Epoch, &revision, &r.Entries, &r.LastIndex, &r.ContentRevision, &r.CommandNo,
+		&r.Page, &r.Snapshot, &r.Chunks, &r.PageEntries, &r.DueAt)
+	r.Revision = uint64(revision)
 	return r, err
 }
 

@@ -55,10 +55,7 @@ func selectName(tx store.Reader, v Voucher) (name string, err error) {
 
 // selectNames lists the names of other daemons, including those that have redeemed a code and are still being set up.
 func selectNames(tx store.Reader, self uuid.UUID) ([]string, error) {
-	return store.List(tx, func(row *store.Row) (name string, err error) {
-		err = row.Scan(&name)
-		return name, err
-	}, `SELECT name FROM daemons WHERE forgotten_at IS NULL AND id <> ?1
+	return store.Column[string](tx, `SELECT name FROM daemons WHERE forgotten_at IS NULL AND id <> ?1
 		UNION ALL SELECT name FROM daemon_invitations WHERE daemon_id <> ?1 AND expires_at > ?2 AND daemon_id NOT IN (SELECT id FROM daemons)`,
 		self, tx.Now())
 }

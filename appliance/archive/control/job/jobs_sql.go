@@ -160,14 +160,10 @@ const participantColumns = `job_no, daemon_no, role, revision, sequence, confirm
 
 func selectParticipants(tx store.Reader, jobNo int64) ([]Participant, error) {
 	return store.All(tx, func(row *store.Row) (p Participant, err error) {
-		var epoch uuid.NullUUID
-		if err := row.Scan(&p.JobNo, &p.DaemonNo, &p.Role, &p.Revision, &p.Sequence, &p.ConfirmedRevision,
+		err = row.Scan(&p.JobNo, &p.DaemonNo, &p.Role, &p.Revision, &p.Sequence, &p.ConfirmedRevision,
 			&p.ConfirmedSequence, &p.State, &p.Committed, &p.CommitDigest, &p.Assigned, &p.WoundDown, &p.Closed, &p.Absent, &p.Expecting, &p.Resuming, &p.Decided,
-			archive.Column(&p.Reported), &p.ReportedAt, &epoch); err != nil {
-			return p, err
-		}
-		p.Epoch = epoch.UUID
-		return p, nil
+			archive.Column(&p.Reported), &p.ReportedAt, &p.Epoch)
+		return p, err
 	}, `SELECT `+participantColumns+` FROM archive_participants WHERE job_no = ?
 		ORDER BY role, daemon_no`, jobNo)
 }

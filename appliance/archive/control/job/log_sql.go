@@ -1,7 +1,6 @@
 package job
 
 import (
-	"encoding/json"
 	"time"
 
 	"github.com/google/uuid"
@@ -196,14 +195,9 @@ func insertEntry(tx *store.Tx, e *Entry) error {
 // selectTimeline returns up to limit entries after the number, oldest first.
 func selectTimeline(tx store.Reader, jobNo, after int64, limit int) ([]Entry, error) {
 	return store.All(tx, func(row *store.Row) (e Entry, err error) {
-		var command uuid.NullUUID
-		var detail string
-		if err := row.Scan(&e.No, &e.JobNo, &e.DaemonNo, &e.Daemon, &e.CommandNo, &command, &e.At, &e.Event,
-			&e.State, &detail); err != nil {
-			return e, err
-		}
-		e.CommandID, e.Detail = command.UUID, json.RawMessage(detail)
-		return e, nil
+		err = row.Scan(&e.No, &e.JobNo, &e.DaemonNo, &e.Daemon, &e.CommandNo, &e.CommandID, &e.At, &e.Event,
+			&e.State, (*[]byte)(&e.Detail))
+		return e, err
 	}, `SELECT t.entry_no, t.job_no, coalesce(t.daemon_no, 0), coalesce(d.name, ''),
 			coalesce(t.command_no, 0), c.id, t.at, t.event, t.state, t.detail
 		FROM archive_timeline t LEFT JOIN daemons d ON d.daemon_no = t.daemon_no

@@ -1,8 +1,6 @@
 package policy
 
 import (
-	"github.com/google/uuid"
-
 	"signalbox/store"
 )
 
@@ -12,13 +10,11 @@ func selectShortfalls(tx store.Reader) (map[int64]map[string]Shortfall, error) {
 		var (
 			policyNo int64
 			x        Shortfall
-			job      uuid.NullUUID
 		)
-		err := row.Scan(&policyNo, &x.Name, &x.Verdict, &x.Kind, &x.Why, &x.Since, &x.SourceNo, &x.TargetNo, &x.jobNo, &job, &x.IsBackup)
+		err := row.Scan(&policyNo, &x.Name, &x.Verdict, &x.Kind, &x.Why, &x.Since, &x.SourceNo, &x.TargetNo, &x.jobNo, &x.Job, &x.IsBackup)
 		if all[policyNo] == nil {
 			all[policyNo] = map[string]Shortfall{}
 		}
-		x.Job = job.UUID
 		all[policyNo][x.Name] = x
 		return err
 	}, `SELECT s.batch_no, s.name, s.verdict, s.kind, s.why, s.since, s.source_no, s.target_no, s.job_no, j.id, s.is_backup

@@ -104,10 +104,9 @@ type storedSummary struct {
 
 func scanPreview(row *store.Row) (p Preview, err error) {
 	var stored storedSummary
-	var started uuid.NullUUID
 	err = row.Scan(&p.No, &p.ID, &p.Operation, store.JSON(&p.Request), &p.State, &p.By, &p.SourceRev, &p.TargetRev, archive.Column(&p.Draft),
-		store.JSON(&stored), store.JSON(&p.Warnings), archive.Column(&p.Error), &p.JobNo, &started, &p.CreatedAt, &p.FinishedAt, &p.PlanSHA256)
-	p.Summary, p.WarningCodes, p.Job = stored.Summary, term.PadCodes(stored.WarningCodes, p.Warnings), started.UUID
+		store.JSON(&stored), store.JSON(&p.Warnings), archive.Column(&p.Error), &p.JobNo, &p.Job, &p.CreatedAt, &p.FinishedAt, &p.PlanSHA256)
+	p.Summary, p.WarningCodes = stored.Summary, term.PadCodes(stored.WarningCodes, p.Warnings)
 	return p, err
 }
 

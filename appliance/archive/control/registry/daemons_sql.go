@@ -16,14 +16,11 @@ const daemonFields = `id, name, role, software, major, minor, negotiated_minor, 
 	clock_skew_ms, remote, created_at, forgotten_at`
 
 func scanDaemon(row *store.Row) (d Daemon, err error) {
-	var (
-		previous uuid.NullUUID
-		skew     int64
-	)
+	var skew int64
 	err = row.Scan(&d.No, &d.ID, &d.Name, &d.Role, &d.Software, &d.Major, &d.Minor, &d.Negotiated, archive.Column(&d.Limits), &d.Generation,
-		&d.GenerationUsed, &d.Instance, &d.Epoch, &d.EpochSince, &d.FirstEpoch, &previous, &d.Paused, &d.Online, &d.RegisteredAt,
+		&d.GenerationUsed, &d.Instance, &d.Epoch, &d.EpochSince, &d.FirstEpoch, &d.PreviousEpoch, &d.Paused, &d.Online, &d.RegisteredAt,
 		&d.LastSeenAt, &d.OfflineAt, &skew, &d.Remote, &d.CreatedAt, &d.ForgottenAt)
-	d.PreviousEpoch, d.ClockSkew = previous.UUID, time.Duration(skew)*time.Millisecond
+	d.ClockSkew = time.Duration(skew) * time.Millisecond
 	return d, err
 }
 
@@ -179,13 +176,9 @@ func clearAlert(tx *store.Tx, alertNo int64) error {
 // SelectAlerts returns the newest first.
 func SelectAlerts(tx store.Reader, f AlertFilter) ([]Alert, error) {
 	return store.List(tx, func(row *store.Row) (a Alert, err error) {
-		var daemon, job uuid.NullUUID
-		if err := row.Scan(&a.No, &a.DaemonNo, &daemon, &a.JobNo, &job, &a.Kind, &a.Detail, &a.RaisedAt, &a.LastAt, &a.Times,
-			&a.ClearedAt, &a.JobTitle); err != nil {
-			return a, err
-		}
-		a.DaemonID, a.JobID = daemon.UUID, job.UUID
-		return a, nil
+		err = row.Scan(&a.No, &a.DaemonNo, &a.DaemonID, &a.JobNo, &a.JobID, &a.Kind, &a.Detail, &a.RaisedAt, &a.LastAt, &a.Times,
+			&a.ClearedAt, &a.JobTitle)
+		return a, err
 	}, alertsQuery(f.Cleared), f.DaemonNo, f.JobNo, f.Limit, string(f.Kind), f.Before)
 }
 

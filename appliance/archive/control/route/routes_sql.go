@@ -75,11 +75,9 @@ const sideSelect = `SELECT s.route_no, s.side, s.daemon_no, d.id, s.creation_com
 	WHERE `
 
 func scanSide(row *store.Row) (s Side, err error) {
-	var remove uuid.NullUUID
 	err = row.Scan(&s.RouteNo, &s.Role, &s.Daemon.No, &s.Daemon.ID, &s.Creation, &s.Latest, &s.LatestNo, &s.Accepted, &s.Nonce,
 		&s.LastSequence, &s.FreshAfter, &s.State, archive.Column(&s.Probe), archive.Column(&s.Error), &s.Quarantined, &s.Quarantine,
-		&s.AskedNo, &s.AskedAfter, &remove, &s.UpdatedAt)
-	s.Remove = remove.UUID
+		&s.AskedNo, &s.AskedAfter, &s.Remove, &s.UpdatedAt)
 	return s, err
 }
 
