@@ -21,11 +21,8 @@ type Copy struct {
 
 // CopiesAt asks a destination what it holds, which needs no policy.
 func (s *Service) CopiesAt(ctx context.Context, destination uuid.UUID) (list []Copy, err error) {
-	var machines map[int64]*batch.Machine
-	if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		machines, err = batch.Machines(tx)
-		return err
-	}); err != nil {
+	machines, err := store.Get(ctx, s.o.Store, batch.Machines)
+	if err != nil {
 		return nil, err
 	}
 	m := batch.MachineOf(machines, destination)
@@ -49,11 +46,8 @@ func (s *Service) CopiesAt(ctx context.Context, destination uuid.UUID) (list []C
 // RootAt chooses the root of the destination that has a directory's history, or else a new one. Its ID says nothing about today's
 // path: a directory keeps its root when it is moved, and another one may then take its place.
 func (s *Service) RootAt(ctx context.Context, d Directories, source, target uuid.UUID) (string, error) {
-	var all []*Backup
-	if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		all, err = s.Load(tx)
-		return err
-	}); err != nil {
+	all, err := store.Get(ctx, s.o.Store, s.Load)
+	if err != nil {
 		return "", err
 	}
 	var taken []string

@@ -97,11 +97,8 @@ func (s *Service) migrationOf(m *batch.Machine, root string) *migration {
 }
 
 func (s *Service) migrate(ctx context.Context, at place) error {
-	var facts migrate.Facts
-	if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		facts, err = factsOf(tx, at)
-		return err
-	}); err != nil {
+	facts, err := store.Get(ctx, s.o.Store, func(tx store.Reader) (migrate.Facts, error) { return factsOf(tx, at) })
+	if err != nil {
 		return err
 	}
 	text, err := json.Marshal(facts)

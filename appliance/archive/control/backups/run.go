@@ -181,10 +181,7 @@ func (r *run) prepare(ctx context.Context) (source *pb.BackupSource, err error) 
 
 func (r *run) describeSource(ctx context.Context) (source *pb.BackupSource, err error) {
 	if !r.Replicates {
-		err = r.o.Store.View(ctx, func(tx store.Reader) (err error) {
-			source, err = sourceOf(tx, r.From, r.SourceRoot)
-			return err
-		})
+		source, err = store.Get(ctx, r.o.Store, func(tx store.Reader) (*pb.BackupSource, error) { return sourceOf(tx, r.From, r.SourceRoot) })
 		if d := r.Policy.Directories; d != nil && err == nil {
 			source.Directory = cmp.Or(source.Directory, d.From.Path)
 		}
@@ -299,11 +296,9 @@ func (r *run) take(ctx context.Context, source *pb.BackupSource, way passage) (h
 		return false, err
 	}
 	defer end()
-	var e evictions // read after the scan, so that they include all whose files it has missed
-	if err := r.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		e, err = selectEvictions(tx, r.Backup)
-		return err
-	}); err != nil {
+	// They are read after the scan, so that they include all whose files it has missed.
+	e, err := store.Get(ctx, r.o.Store, func(tx store.Reader) (evictions, error) { return selectEvictions(tx, r.Backup) })
+	if err != nil {
 		return false, err
 	}
 	q := &pb.TakeSnapshot{Origin: origin, Source: source, Scope: r.scope(r.all), KeepFreeBytes: r.Policy.KeepFree, ChangeLimit: uint32(r.Policy.ChangeLimit),

@@ -226,11 +226,8 @@ func (s *Service) Check(ctx context.Context, chosen func(*Backup) bool) error {
 	defer cancel()
 	changes := s.o.Hub.Watch(Key{})
 	defer changes.Stop()
-	var all []*Backup
-	if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		all, err = s.Load(tx)
-		return err
-	}); err != nil {
+	all, err := store.Get(ctx, s.o.Store, s.Load)
+	if err != nil {
 		return err
 	}
 	all = slices.DeleteFunc(all, func(b *Backup) bool { return !chosen(b) })

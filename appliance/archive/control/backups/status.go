@@ -66,13 +66,8 @@ type Status struct {
 
 // Statuses judges all backups, the oldest first.
 func (s *Service) Statuses(ctx context.Context) ([]Status, error) {
-	var list []Status
 	activity := s.Activity()
-	err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		list, err = s.StatusesIn(tx, activity)
-		return err
-	})
-	return list, err
+	return store.Get(ctx, s.o.Store, func(tx store.Reader) ([]Status, error) { return s.StatusesIn(tx, activity) })
 }
 
 // Activity is what this process does about each backup.

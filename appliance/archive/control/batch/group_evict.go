@@ -89,11 +89,7 @@ func (q *Queue) refusalForGroup(ctx context.Context, it *Item) (*pb.ErrorDetail,
 	if it.Request.Operation != evictJob || len(it.Agreed.Group) == 0 {
 		return nil, nil
 	}
-	var wait groupWait
-	err := q.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		wait, err = awaitsGroup(tx, it)
-		return err
-	})
+	wait, err := store.Get(ctx, q.o.Store, func(tx store.Reader) (groupWait, error) { return awaitsGroup(tx, it) })
 	if err != nil || wait.why == "" {
 		return nil, err
 	}

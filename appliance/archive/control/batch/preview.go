@@ -307,11 +307,7 @@ func (p *previewer) sumUp(ctx context.Context) (s Sums, err error) {
 	if err != nil {
 		return s, err
 	}
-	err = p.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		s, err = p.sums(tx, listed)
-		return err
-	})
-	return s, err
+	return store.Get(ctx, p.o.Store, func(tx store.Reader) (Sums, error) { return p.sums(tx, listed) })
 }
 
 func (p *previewer) sums(tx store.Reader, listed []*pb.ResourceSummary) (Sums, error) {

@@ -23,10 +23,8 @@ func (x *Copy) Acceptable() bool {
 // Accept has a daemon record the present bytes of a folder's corrupt files as correct, and returns the copy as it was. uuid.Nil
 // stands for the only corrupt copy. files is how many the user has seen; 0 accepts all that are known.
 func (s *Service) Accept(ctx context.Context, key string, daemon uuid.UUID, files int) (x *Copy, err error) {
-	if err := s.store.View(ctx, func(tx store.Reader) (err error) {
-		x, err = s.toAccept(tx, key, daemon)
-		return err
-	}); err != nil {
+	x, err = store.Get(ctx, s.store, func(tx store.Reader) (*Copy, error) { return s.toAccept(tx, key, daemon) })
+	if err != nil {
 		return nil, err
 	}
 	d := archive.DaemonRef{No: x.DaemonNo, ID: x.DaemonID}

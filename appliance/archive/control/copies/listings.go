@@ -48,11 +48,8 @@ func (s *Service) RunListings(ctx context.Context) error {
 
 // listDue asks the daemons that are due. It waits for no answer, so that a slow daemon delays no other.
 func (s *Service) listDue(ctx context.Context, before map[int64]listingAttempts) (after map[int64]listingAttempts, next time.Time, err error) {
-	var states []listingState
-	if err := s.store.View(ctx, func(tx store.Reader) (err error) {
-		states, err = selectListingStates(tx, before)
-		return err
-	}); err != nil {
+	states, err := store.Get(ctx, s.store, func(tx store.Reader) ([]listingState, error) { return selectListingStates(tx, before) })
+	if err != nil {
 		return before, next, err
 	}
 	after = map[int64]listingAttempts{}

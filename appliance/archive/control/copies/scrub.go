@@ -271,11 +271,8 @@ func (s Settings) scrubAge() time.Duration { return s.Age - s.Age/10 }
 // OrderOverdue has the copies scrubbed that their daemons keep no record of: those that no job made, such as sources, and
 // committed ones that predate scrubs or whose daemons lost their database. From then on the daemons do it. It returns how many.
 func (s *Service) OrderOverdue(ctx context.Context) (n int, err error) {
-	var machines []*Machine
-	if err := s.store.View(ctx, func(tx store.Reader) (err error) {
-		machines, err = selectMachines(tx)
-		return err
-	}); err != nil || s.o.Settings.Age == 0 {
+	machines, err := store.Get(ctx, s.store, selectMachines)
+	if err != nil || s.o.Settings.Age == 0 {
 		return 0, err
 	}
 	for _, m := range slices.DeleteFunc(machines, func(m *Machine) bool { return !m.Online }) {

@@ -128,11 +128,8 @@ func (s *Service) keepAsking(ctx context.Context, key any, selectDue func(store.
 		if retries++; hinted {
 			retries = 0
 		}
-		var due []archive.DaemonRef
-		if err := s.store.View(ctx, func(tx store.Reader) (err error) {
-			due, err = selectDue(tx)
-			return err
-		}); err != nil || len(due) == 0 {
+		due, err := store.Get(ctx, s.store, selectDue)
+		if err != nil || len(due) == 0 {
 			return next, err
 		}
 		failures := make([]error, len(due))
@@ -150,11 +147,8 @@ func (s *Service) keepAsking(ctx context.Context, key any, selectDue func(store.
 }
 
 func (s *Service) ask(ctx context.Context, d archive.DaemonRef) error {
-	var list []change
-	if err := s.store.View(ctx, func(tx store.Reader) (err error) {
-		list, err = selectOutdated(tx, d.No, perCommand)
-		return err
-	}); err != nil || len(list) == 0 {
+	list, err := store.Get(ctx, s.store, func(tx store.Reader) ([]change, error) { return selectOutdated(tx, d.No, perCommand) })
+	if err != nil || len(list) == 0 {
 		return err
 	}
 	q := resources()
@@ -167,7 +161,7 @@ func (s *Service) ask(ctx context.Context, d archive.DaemonRef) error {
 		return err
 	}
 	var current int
-	err := s.store.Update(ctx, "copies are current", func(tx *store.Tx) error {
+	err = s.store.Update(ctx, "copies are current", func(tx *store.Tx) error {
 		current = 0
 		for _, c := range list {
 			if err := s.noteNeverListed(tx, place{d.No, c.resource}, asked); err != nil {

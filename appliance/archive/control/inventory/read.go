@@ -38,10 +38,7 @@ func (i *Inventory) Resources(ctx context.Context, f Filter, token string, limit
 	}
 	limit = pageLimit(limit)
 	var p Page
-	err = i.store.View(ctx, func(tx store.Reader) (err error) {
-		p.Resources, err = selectResources(tx, f, after, limit+1)
-		return err
-	})
+	p.Resources, err = store.Get(ctx, i.store, func(tx store.Reader) ([]Resource, error) { return selectResources(tx, f, after, limit+1) })
 	if err == nil && len(p.Resources) > limit {
 		p.Resources = p.Resources[:limit]
 		last := p.Resources[limit-1]
@@ -156,11 +153,7 @@ func treeOf(tx store.Reader, d Daemon, resourceID, revision string) (Tree, error
 func (i *Inventory) EachFile(ctx context.Context, t Tree, fn func(*pb.FileEntry) error) error {
 	from, seen := int64(0), int64(0)
 	for seen < t.Files {
-		var files []*pb.FileEntry
-		err := i.store.View(ctx, func(tx store.Reader) (err error) {
-			files, err = treeFiles(tx, t.RequestNo, from)
-			return err
-		})
+		files, err := store.Get(ctx, i.store, func(tx store.Reader) ([]*pb.FileEntry, error) { return treeFiles(tx, t.RequestNo, from) })
 		if err != nil {
 			return err
 		}

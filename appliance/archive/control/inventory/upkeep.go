@@ -43,10 +43,7 @@ func (i *Inventory) Run(ctx context.Context) error {
 
 // timeOut discards the answers whose next part did not come in time, and returns when to look again.
 func (i *Inventory) timeOut(ctx context.Context, _ bool) (next time.Time, err error) {
-	err = i.store.View(ctx, func(tx store.Reader) (err error) {
-		next, err = firstDue(tx)
-		return err
-	})
+	next, err = store.Get(ctx, i.store, firstDue)
 	if err != nil || next.IsZero() || next.After(i.o.Clock.Now()) {
 		return next, err
 	}

@@ -15,11 +15,7 @@ func (i *Inventory) Wait(ctx context.Context, requestNo int64) (Result, error) {
 	w := i.o.Hub.Watch(archive.QueryKey(requestNo))
 	defer w.Stop()
 	for {
-		var r Request
-		err := i.store.View(ctx, func(tx store.Reader) (err error) {
-			r, err = selectRequest(tx, requestNo)
-			return err
-		})
+		r, err := store.Get(ctx, i.store, func(tx store.Reader) (Request, error) { return selectRequest(tx, requestNo) })
 		if fault.Is(err, fault.NotFound) {
 			return Result{}, fault.New(fault.NotFound, "the inventory request is no longer kept")
 		}

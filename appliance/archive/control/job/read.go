@@ -156,12 +156,8 @@ func (e *Engine) listed(tx store.Reader, j Job) (l Listed, err error) {
 }
 
 // Counts returns how many jobs are in each state that any is in.
-func (e *Engine) Counts(ctx context.Context) (counts map[pb.JobState]int64, err error) {
-	err = e.o.Store.View(ctx, func(tx store.Reader) error {
-		counts, err = countJobs(tx)
-		return err
-	})
-	return counts, err
+func (e *Engine) Counts(ctx context.Context) (map[pb.JobState]int64, error) {
+	return store.Get(ctx, e.o.Store, countJobs)
 }
 
 // Timeline returns a job's story, oldest first. The cursor is empty or the Next of the page before; Next is never empty,

@@ -65,11 +65,8 @@ type Sent struct {
 }
 
 // Show returns one job.
-func (e *Engine) Show(ctx context.Context, id uuid.UUID) (d Detail, err error) {
-	err = e.o.Store.View(ctx, func(tx store.Reader) error {
-		d, err = e.DetailIn(tx, id)
-		return err
-	})
+func (e *Engine) Show(ctx context.Context, id uuid.UUID) (Detail, error) {
+	d, err := store.Get(ctx, e.o.Store, func(tx store.Reader) (Detail, error) { return e.DetailIn(tx, id) })
 	if err != nil {
 		return d, err
 	}

@@ -95,12 +95,8 @@ func (j *Job) stop() Stop {
 }
 
 // Stops lists the jobs that are held or lack space, then those that have failed since the time and were not redone; newest first.
-func (e *Engine) Stops(ctx context.Context, since time.Time) (list []Stop, err error) {
-	err = e.o.Store.View(ctx, func(tx store.Reader) error {
-		list, err = selectStops(tx, since)
-		return err
-	})
-	return list, err
+func (e *Engine) Stops(ctx context.Context, since time.Time) ([]Stop, error) {
+	return store.Get(ctx, e.o.Store, func(tx store.Reader) ([]Stop, error) { return selectStops(tx, since) })
 }
 
 // Find reads a job's row alone. It is zero if there is none.

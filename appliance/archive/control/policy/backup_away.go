@@ -37,12 +37,9 @@ func (w *world) maxAway(to archive.Directory) (shortest time.Duration) {
 
 // FindBackup returns the policy between the same two directories; nil if there is none.
 func (s *Service) FindBackup(ctx context.Context, b backups.Directories) (p *Policy, err error) {
-	err = s.o.Store.View(ctx, func(tx store.Reader) error {
-		w, err := loadPolicies(tx)
-		if err == nil {
-			p = w.backup(b)
-		}
-		return err
+	err = s.view(ctx, func(_ store.Reader, w *world) error {
+		p = w.backup(b)
+		return nil
 	})
 	return p, err
 }

@@ -70,12 +70,8 @@ func (pl *planner) missesDisk(c *copies.Content) bool {
 }
 
 // Absentees says, by number, which daemons are away and for how long they may be.
-func (s *Service) Absentees(ctx context.Context) (all map[int64]copies.Away, err error) {
-	err = s.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		all, err = copies.Absentees(tx)
-		return err
-	})
-	return all, err
+func (s *Service) Absentees(ctx context.Context) (map[int64]copies.Away, error) {
+	return store.Get(ctx, s.o.Store, copies.Absentees)
 }
 
 // trackBacklog notes since when each member has waited for a copy, and returns what is to be stored. Unmet content is left to
@@ -115,22 +111,16 @@ type Unkept struct {
 const unkeptFor = 30 * day
 
 // Unkept lists such daemons while no policy is enabled, which is how a server without its database looks.
-func (s *Service) Unkept(ctx context.Context) (list []Unkept, err error) {
-	err = s.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		list, err = selectUnkept(tx, tx.Now().Add(-unkeptFor))
-		return err
-	})
-	return list, err
+func (s *Service) Unkept(ctx context.Context) ([]Unkept, error) {
+	return store.Get(ctx, s.o.Store, func(tx store.Reader) ([]Unkept, error) { return selectUnkept(tx, tx.Now().Add(-unkeptFor)) })
 }
 
 // HasOverdue reports whether any content has waited for longer than the policy's patience, even if jobs go on completing.
-func (s *Service) HasOverdue(ctx context.Context, p *Policy) (some bool, err error) {
-	err = s.o.Store.View(ctx, func(tx store.Reader) error {
+func (s *Service) HasOverdue(ctx context.Context, p *Policy) (bool, error) {
+	return store.Get(ctx, s.o.Store, func(tx store.Reader) (bool, error) {
 		n, _, _, err := selectBacklog(tx, p.No, tx.Now().Add(-p.Rule.patience()))
-		some = n > 0
-		return err
+		return n > 0, err
 	})
-	return some, err
 }
 
 // MaxUnchecked is how long the source's content may go unlisted before its backup is too old. It spans a weekend.
@@ -138,11 +128,7 @@ func (r *Rule) MaxUnchecked() time.Duration { return max(3*day, 2*r.Every) }
 
 // LastChecked says, by number, when each policy last read all that it keeps at its source; zero: never.
 func (s *Service) LastChecked(ctx context.Context) (all map[int64]time.Time, err error) {
-	err = s.o.Store.View(ctx, func(tx store.Reader) error {
-		w, err := loadPolicies(tx)
-		if err != nil {
-			return err
-		}
+	err = s.view(ctx, func(tx store.Reader, w *world) error {
 		all = map[int64]time.Time{}
 		for _, p := range w.policies {
 			if p.Rule.Backup == nil {

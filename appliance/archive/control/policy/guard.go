@@ -118,11 +118,7 @@ func (s *Service) whyKept(ctx context.Context, e eviction) (why string, err erro
 	if fault.Is(err, fault.Unavailable) {
 		why, err = fault.Message(err), ctx.Err()
 	} else if err == nil {
-		err = s.o.Store.View(ctx, func(tx store.Reader) error {
-			w, err := loadPolicies(tx)
-			if err != nil {
-				return err
-			}
+		err = s.view(ctx, func(tx store.Reader, w *world) error {
 			c, err := copies.ByKey(tx, e.key, tx.Now(), 0)
 			why = w.lacking(c, e)
 			return err

@@ -57,10 +57,8 @@ func (s *Service) load(ctx context.Context, first func(store.Reader, *world) err
 		return nil, err
 	}
 	activity := s.o.Backups.Activity()
-	err = s.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		if w, err = loadPolicies(tx); err != nil {
-			return err
-		}
+	err = s.view(ctx, func(tx store.Reader, read *world) (err error) {
+		w = read
 		w.clockBehind = date.Behind(s.o.Clock)
 		if err := first(tx, w); err != nil {
 			return err

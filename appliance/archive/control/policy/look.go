@@ -91,11 +91,7 @@ func (s *Service) lookFor(ctx context.Context, ref string) (failures []string, e
 
 func (s *Service) lookForFound(ctx context.Context, find func(*world) (*Policy, error)) (failures []string, err error) {
 	var daemons []*batch.Machine
-	if err := s.o.Store.View(ctx, func(tx store.Reader) error {
-		w, err := loadPolicies(tx)
-		if err != nil {
-			return err
-		}
+	if err := s.view(ctx, func(_ store.Reader, w *world) error {
 		p, err := find(w)
 		if err == nil && p.Rule.Backup == nil {
 			daemons = slices.DeleteFunc(w.daemonsOf(&p.Rule), func(m *batch.Machine) bool { return !m.Online })

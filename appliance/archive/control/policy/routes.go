@@ -22,11 +22,7 @@ func (s *Service) Targets(ctx context.Context, ref string) (t Targets, err error
 	if err != nil {
 		return t, err
 	}
-	err = s.o.Store.View(ctx, func(tx store.Reader) error {
-		w, err := loadPolicies(tx)
-		if err != nil {
-			return err
-		}
+	err = s.view(ctx, func(_ store.Reader, w *world) error {
 		w.setRoutes(routes)
 		p, err := w.find(ref)
 		if err == nil {

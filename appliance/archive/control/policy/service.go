@@ -108,11 +108,7 @@ func (s *Service) List(ctx context.Context) (list []View, err error) {
 
 // Show reads a policy by its name or id.
 func (s *Service) Show(ctx context.Context, ref string) (v View, err error) {
-	err = s.o.Store.View(ctx, func(tx store.Reader) error {
-		w, err := loadPolicies(tx)
-		if err != nil {
-			return err
-		}
+	err = s.view(ctx, func(tx store.Reader, w *world) error {
 		p, err := w.find(ref)
 		if err == nil {
 			v, err = viewOf(tx, w, p)
@@ -123,12 +119,8 @@ func (s *Service) Show(ctx context.Context, ref string) (v View, err error) {
 }
 
 // All reads the policies without their words, oldest first.
-func (s *Service) All(ctx context.Context) (list []*Policy, err error) {
-	err = s.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		list, err = selectPolicies(tx)
-		return err
-	})
-	return list, err
+func (s *Service) All(ctx context.Context) ([]*Policy, error) {
+	return store.Get(ctx, s.o.Store, selectPolicies)
 }
 
 // Plan says what the policy would do now, by what the daemons told last, and queues nothing. With fresh they are asked first, and
@@ -285,6 +277,17 @@ func (s *Service) update(ctx context.Context, fn func(*store.Tx, *world) error) 
 			return err
 		}
 		s.o.Queue.Changed(tx)
+		return fn(tx, w)
+	})
+}
+
+// view is update for reading.
+func (s *Service) view(ctx context.Context, fn func(store.Reader, *world) error) error {
+	return s.o.Store.View(ctx, func(tx store.Reader) error {
+		w, err := loadPolicies(tx)
+		if err != nil {
+			return err
+		}
 		return fn(tx, w)
 	})
 }

@@ -86,12 +86,8 @@ type Shortfall struct {
 const metKept = day
 
 // Shortfalls reads those of all policies, by policy number and name.
-func (s *Service) Shortfalls(ctx context.Context) (all map[int64]map[string]Shortfall, err error) {
-	err = s.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		all, err = selectShortfalls(tx)
-		return err
-	})
-	return all, err
+func (s *Service) Shortfalls(ctx context.Context) (map[int64]map[string]Shortfall, error) {
+	return store.Get(ctx, s.o.Store, selectShortfalls)
 }
 
 func (pl *planner) shortfallOf(d *Decision) Shortfall {

@@ -27,11 +27,8 @@ func (p *Preflight) CheckKept(ctx context.Context, target job.Peer, def *pb.JobD
 	if d, err := p.rottenAt(ctx, &peer, kept.GetResourceId()); d != nil || err != nil {
 		return d, err
 	}
-	var evicted []folder.File
-	if err := p.store.View(ctx, func(tx store.Reader) (err error) {
-		evicted, err = selectEvicted(tx, def)
-		return err
-	}); err != nil {
+	evicted, err := store.Get(ctx, p.store, func(tx store.Reader) ([]folder.File, error) { return selectEvicted(tx, def) })
+	if err != nil {
 		return nil, err
 	}
 	collector := &collector{Preflight: p}

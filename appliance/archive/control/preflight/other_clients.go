@@ -102,11 +102,9 @@ func (p *collector) findOtherClient(ctx context.Context, f *Facts) error {
 }
 
 func (p *collector) suspects(ctx context.Context, f *Facts, peer *Peer, resembles func(*pb.ResourceSummary) bool) (list []known.Suspect, err error) {
-	err = p.store.View(ctx, func(tx store.Reader) error {
-		list, err = known.Suspects(tx, f.Source.Ref.No, f.sourcePlace(), peer.Ref.No, resembles)
-		return err
+	return store.Get(ctx, p.store, func(tx store.Reader) ([]known.Suspect, error) {
+		return known.Suspects(tx, f.Source.Ref.No, f.sourcePlace(), peer.Ref.No, resembles)
 	})
-	return list, err
 }
 
 // otherClients finds the other daemons with torrent clients on the source's machine, and brings their inventories up to date.

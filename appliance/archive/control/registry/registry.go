@@ -225,11 +225,8 @@ func (r *Registry) NoteFailure(ctx context.Context, id uuid.UUID, token []byte) 
 }
 
 // Daemons returns all daemons by name.
-func (r *Registry) Daemons(ctx context.Context) (list []Daemon, err error) {
-	err = r.store.View(ctx, func(tx store.Reader) error {
-		list, err = selectDaemons(tx)
-		return err
-	})
+func (r *Registry) Daemons(ctx context.Context) ([]Daemon, error) {
+	list, err := store.Get(ctx, r.store, selectDaemons)
 	for i := range list {
 		r.freshen(&list[i])
 	}
@@ -237,11 +234,8 @@ func (r *Registry) Daemons(ctx context.Context) (list []Daemon, err error) {
 }
 
 // Daemon returns one daemon; NotFound also for one that was forgotten.
-func (r *Registry) Daemon(ctx context.Context, id uuid.UUID) (d Daemon, err error) {
-	err = r.store.View(ctx, func(tx store.Reader) error {
-		d, err = byID(tx, id)
-		return err
-	})
+func (r *Registry) Daemon(ctx context.Context, id uuid.UUID) (Daemon, error) {
+	d, err := store.Get(ctx, r.store, func(tx store.Reader) (Daemon, error) { return byID(tx, id) })
 	r.freshen(&d)
 	return d, err
 }
@@ -347,11 +341,7 @@ func (r *Registry) Alerts(ctx context.Context, f AlertFilter) (list []Alert, err
 	if f.Limit <= 0 {
 		f.Limit = 100
 	}
-	err = r.store.View(ctx, func(tx store.Reader) error {
-		list, err = SelectAlerts(tx, f)
-		return err
-	})
-	return list, err
+	return store.Get(ctx, r.store, func(tx store.Reader) ([]Alert, error) { return SelectAlerts(tx, f) })
 }
 
 // Dismiss closes an alert for an operator who has seen it; NotFound when it is not open. Its cause may raise it again.
