@@ -269,9 +269,6 @@ func TestIndexSets(t *testing.T) {
 		if s.Count() != n || s.Empty() != (n == 0) {
 			t.Fatalf("%v: count %d, want %d", s.Message(), s.Count(), n)
 		}
-		if top, ok := s.Max(); ok != (n > 0) || ok && int64(top) != last {
-			t.Fatalf("%v: max %d", s.Message(), top)
-		}
 		back, err := archive.ReadIndexSet("set", s.Message())
 		if err != nil || !back.Equal(s) {
 			t.Fatalf("%v does not come back: %v", s.Message(), err)

@@ -112,14 +112,6 @@ func (s IndexSet) All() iter.Seq[uint32] {
 	}
 }
 
-// Max returns the highest index; false for the empty set.
-func (s IndexSet) Max() (uint32, bool) {
-	if s.Empty() {
-		return 0, false
-	}
-	return s.ranges[len(s.ranges)-1].last, true
-}
-
 // Equal reports whether two sets have the same indices.
 func (s IndexSet) Equal(t IndexSet) bool { return slices.Equal(s.ranges, t.ranges) }
 

@@ -37,11 +37,7 @@ type Located struct {
 
 // Locate finds a typed path at one destination or, with uuid.Nil, at the best of all. asOf may be zero.
 func (s *Service) Locate(ctx context.Context, typed string, holder uuid.UUID, asOf time.Time) (*Located, error) {
-	c, err := s.loadCatalog(ctx, holder)
-	if err != nil {
-		return nil, err
-	}
-	f, err := s.ask(ctx, c, typed, pb.BackupTopic_BACKUP_TOPIC_PATH, asOf)
+	f, err := s.ask(ctx, holder, typed, pb.BackupTopic_BACKUP_TOPIC_PATH, asOf)
 	if err != nil {
 		return nil, err
 	}

@@ -15,15 +15,14 @@ import (
 
 // line is the connection to a daemon.
 type line struct {
-	generation int64
-	send       func(*pb.BackupRequest) error
-	closed     chan struct{}
-	waiting    sync.Map // by the ID of a call: chan *pb.BackupResponse
+	send    func(*pb.BackupRequest) error
+	closed  chan struct{}
+	waiting sync.Map // by the ID of a call: chan *pb.BackupResponse
 }
 
 // Connect is told how to reach a daemon, until the function that it returns is called.
 func (s *Service) Connect(link archive.Link, send func(*pb.BackupRequest) error) (disconnect func()) {
-	l := &line{generation: link.Generation, send: send, closed: make(chan struct{})}
+	l := &line{send: send, closed: make(chan struct{})}
 	s.lines.Store(link.Daemon.No, l)
 	s.changed()
 	return func() {

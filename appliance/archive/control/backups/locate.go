@@ -183,6 +183,7 @@ func (h held) isOf(owner string) bool {
 
 // found is what the destinations have said about a path.
 type found struct {
+	catalog   *catalog
 	responses []response
 	// unasked says why some backups that may have it were not asked.
 	unasked []string
@@ -195,8 +196,14 @@ type response struct {
 	*pb.BackupResponse
 }
 
-// ask sends a query to every backup that a typed path can mean. It fails with NotFound or Unavailable if none has it.
-func (s *Service) ask(ctx context.Context, c *catalog, typed string, topic pb.BackupTopic, asOf time.Time) (f found, err error) {
+// ask sends a query to every backup that a typed path can mean, at one destination or with uuid.Nil at all. It fails with NotFound or
+// Unavailable if none has it.
+func (s *Service) ask(ctx context.Context, holder uuid.UUID, typed string, topic pb.BackupTopic, asOf time.Time) (f found, err error) {
+	c, err := s.loadCatalog(ctx, holder)
+	if err != nil {
+		return f, err
+	}
+	f.catalog = c
 	if strings.TrimSpace(typed) == "" {
 		return f, fault.Field("path", "is required")
 	}

@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/archive/snapshot"
 	"signalbox/appliance/archive/snapshot/migrate"
@@ -166,7 +167,7 @@ func (r *oldRoot) addEviction(e oldEviction) error {
 		r.DoubtfulFolders = append(r.DoubtfulFolders, r.copiesOf[e.source]...)
 		return err
 	}
-	back, failure := selectBroughtBack(r.tx, e)
+	back, failure := copies.RestoredAfter(r.tx, e.source.daemonNo, e.source.id, e.jobNo)
 	superseded, unread := selectSuperseded(r.tx, e)
 	checks, unchecked := selectOldChecks(r.tx, e, r.at.daemon.No)
 	if err := cmp.Or(err, failure, unread, unchecked); err != nil {

@@ -9,9 +9,9 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/archive/jobsql"
-	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 
@@ -101,43 +101,17 @@ func selectOldEvictions(tx store.Reader) ([]oldEviction, error) {
 		ORDER BY 4`)
 }
 
-func selectFiles(tx store.Reader, query string, args ...any) (files []folder.File, err error) {
-	err = store.Each(tx, func(row *store.Row) (err error) {
-		var part []byte
-		if err = row.Scan(&part); err == nil {
-			files, err = decodeFiles(files, part)
-		}
-		return err
-	}, query, args...)
-	return files, err
-}
-
-func decodeFiles(files []folder.File, part []byte) ([]folder.File, error) {
-	files, err := folder.Decode(files, part)
-	if err != nil {
-		return nil, fault.Wrap(fault.Corrupt, err, "the files of an eviction cannot be read")
-	}
-	return files, nil
-}
-
 // selectEvicted is empty for an eviction of release 0.3.0, which stored no list.
 func selectEvicted(tx store.Reader, e oldEviction) ([]folder.File, error) {
 	if e.isJob {
-		return selectFiles(tx, `SELECT files FROM archive_evicted_files WHERE job_no = ?`, e.jobNo)
+		return copies.QueryFiles(tx, `SELECT files FROM archive_evicted_files WHERE job_no = ?`, e.jobNo)
 	}
-	return selectFiles(tx, `SELECT files FROM archive_held_removal_files WHERE id = ?`, e.id)
-}
-
-// selectBroughtBack reads the files that later transfers have returned to the folder of an eviction.
-func selectBroughtBack(tx store.Reader, e oldEviction) ([]folder.File, error) {
-	return selectFiles(tx, `SELECT f.files FROM archive_evicted_files f CROSS JOIN archive_jobs j USING (job_no)
-		WHERE f.daemon_no = ? AND f.resource_id = ? AND f.job_no > ? AND j.`+jobsql.Transfer+` AND NOT j.`+jobsql.Cancelled+` AND NOT `+jobsql.Undone,
-		e.source.daemonNo, e.source.id, e.jobNo)
+	return copies.QueryFiles(tx, `SELECT files FROM archive_held_removal_files WHERE id = ?`, e.id)
 }
 
 // selectSuperseded reads the evicted files that later refreshes have replaced or removed with a user's approval.
 func selectSuperseded(tx store.Reader, e oldEviction) ([]folder.File, error) {
-	return selectFiles(tx, `SELECT s.files FROM archive_superseded_files s CROSS JOIN archive_jobs j USING (job_no)
+	return copies.QueryFiles(tx, `SELECT s.files FROM archive_superseded_files s CROSS JOIN archive_jobs j USING (job_no)
 			CROSS JOIN archive_evidence e ON e.job_no = j.job_no AND e.step = ?
 		WHERE s.name = ? AND s.job_no > ? AND NOT j.`+jobsql.Cancelled+` AND NOT `+jobsql.Undone,
 		int32(pb.JobStep_JOB_STEP_COMMIT), e.name, e.jobNo)
@@ -156,7 +130,7 @@ func selectOldChecks(tx store.Reader, e oldEviction, daemonNo int64) ([]oldCheck
 		var parts [3][]byte
 		err = row.Scan(&c.resourceID, &parts[0], &parts[1], &parts[2])
 		for i, list := range []*[]folder.File{&c.share, &c.dismissed, &c.edits} {
-			files, failure := decodeFiles(nil, parts[i])
+			files, failure := copies.DecodeFiles(nil, parts[i])
 			*list, err = files, cmp.Or(err, failure)
 		}
 		return c, err
@@ -167,7 +141,7 @@ func selectOldChecks(tx store.Reader, e oldEviction, daemonNo int64) ([]oldCheck
 // selectDoubtful reads the files that only a copy had after a restore of the database, and the versions that were made of such files
 // at a daemon.
 func selectDoubtful(tx store.Reader, daemonNo int64) ([]folder.File, error) {
-	return selectFiles(tx, `SELECT files FROM archive_doubtful_files UNION ALL
+	return copies.QueryFiles(tx, `SELECT files FROM archive_doubtful_files UNION ALL
 		SELECT g.files FROM archive_guarded_versions g CROSS JOIN archive_jobs j USING (job_no) WHERE NOT g.evicted AND j.target_daemon_no = ?`, daemonNo)
 }
 

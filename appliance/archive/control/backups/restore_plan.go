@@ -36,11 +36,7 @@ type Request struct {
 
 // Plan chooses a snapshot of each directory that a path means, and where its files go. It stores nothing.
 func (s *Service) Plan(ctx context.Context, q Request) (*Restore, error) {
-	c, err := s.loadCatalog(ctx, q.From)
-	if err != nil {
-		return nil, err
-	}
-	f, err := s.ask(ctx, c, q.Path, pb.BackupTopic_BACKUP_TOPIC_PATH, q.AsOf)
+	f, err := s.ask(ctx, q.From, q.Path, pb.BackupTopic_BACKUP_TOPIC_PATH, q.AsOf)
 	if err != nil {
 		return nil, err
 	}
@@ -58,7 +54,7 @@ func (s *Service) Plan(ctx context.Context, q Request) (*Restore, error) {
 		if err != nil {
 			return nil, err
 		}
-		part, err := s.partOf(ctx, c, from, q)
+		part, err := s.partOf(ctx, f.catalog, from, q)
 		if err != nil {
 			return nil, err
 		}

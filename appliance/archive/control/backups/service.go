@@ -12,6 +12,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/archive/control/route"
 	"signalbox/appliance/kit/clock"
@@ -273,9 +274,5 @@ func (s *Service) lookForDisk(ctx context.Context, m *batch.Machine) {
 // askForStorage renews what is known of a daemon's roots. create may be nil.
 func (s *Service) askForStorage(ctx context.Context, m *batch.Machine, create *pb.RootRequest) error {
 	q := &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_STORAGE, CreateRoot: create}
-	_, wait, err := s.o.Inventory.Query(ctx, m.ID, q, pb.InventoryPurpose_INVENTORY_PURPOSE_JOB_MONITORING)
-	if err == nil {
-		_, err = wait(ctx)
-	}
-	return err
+	return inventory.Fetch(ctx, s.o.Inventory, m.ID, q, pb.InventoryPurpose_INVENTORY_PURPOSE_JOB_MONITORING)
 }

@@ -29,11 +29,7 @@ type Versions struct {
 
 // Versions lists at least the first n, at one destination or with uuid.Nil at all.
 func (s *Service) Versions(ctx context.Context, path string, holder uuid.UUID, n int) (all Versions, err error) {
-	c, err := s.loadCatalog(ctx, holder)
-	if err != nil {
-		return all, err
-	}
-	f, err := s.ask(ctx, c, path, pb.BackupTopic_BACKUP_TOPIC_VERSIONS, time.Time{})
+	f, err := s.ask(ctx, holder, path, pb.BackupTopic_BACKUP_TOPIC_VERSIONS, time.Time{})
 	if err != nil {
 		return all, err
 	}

@@ -41,12 +41,7 @@ func (p *previewer) listed(ctx context.Context) (all []*pb.ResourceSummary, err 
 
 // chosen asks the source, and chooses among what it lists and what it has yet to hash. unnamed: it has more to hash than it could name.
 func (p *previewer) chosen(ctx context.Context) (_ []choice, unnamed bool, err error) {
-	_, wait, err := p.o.Inventory.Query(ctx, p.source.ID, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES},
-		pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW)
-	if err == nil {
-		_, err = wait(ctx)
-	}
-	if err != nil {
+	if err := inventory.Fetch(ctx, p.o.Inventory, p.source.ID, inventory.ResourcesQuery(), pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW); err != nil {
 		return nil, false, err
 	}
 	// In this order: what another question gets listed meanwhile is in both, and not in neither.

@@ -101,13 +101,11 @@ func cancelItems(tx *store.Tx, batchNo, itemNo int64) error {
 }
 
 // Drop deletes queued items of a policy that it no longer wants; itemNo 0: all of them.
-func Drop(tx *store.Tx, batchNo, itemNo int64) (err error) {
+func Drop(tx *store.Tx, batchNo, itemNo int64) error {
 	if itemNo == 0 {
-		err = tx.Do(`DELETE FROM archive_batch_items WHERE state = 'queued' AND batch_no = ?`, batchNo)
-	} else {
-		err = tx.Do(`DELETE FROM archive_batch_items WHERE item_no = ? AND +state = 'queued'`, itemNo)
+		return tx.Do(`DELETE FROM archive_batch_items WHERE state = 'queued' AND batch_no = ?`, batchNo)
 	}
-	return err
+	return tx.Do(`DELETE FROM archive_batch_items WHERE item_no = ? AND +state = 'queued'`, itemNo)
 }
 
 func deleteItem(tx *store.Tx, itemNo int64) error {

@@ -61,18 +61,14 @@ func (w *Wish) complete() error {
 
 // machines finds the daemons; target is nil when none is named.
 func (w *Wish) machines(all map[int64]*Machine) (source, target *Machine, err error) {
-	for _, m := range all {
-		if m.ID == w.Job.Source {
-			source = m
-		}
-		if m.ID == w.Job.Target {
-			target = m
-		}
+	source = MachineOf(all, w.Job.Source)
+	if w.Job.Target != uuid.Nil {
+		target = MachineOf(all, w.Job.Target)
 	}
 	switch {
-	case source == nil:
+	case source.No == 0:
 		err = fault.New(fault.NotFound, "there is no daemon %s", w.Job.Source).At("source")
-	case target == nil && w.Job.Target != uuid.Nil:
+	case target != nil && target.No == 0:
 		err = fault.New(fault.NotFound, "there is no daemon %s", w.Job.Target).At("target")
 	}
 	return source, target, err

@@ -40,8 +40,7 @@ type Jobs interface {
 
 // Inventory asks daemons what they hold; *inventory.Inventory is one.
 type Inventory interface {
-	Query(ctx context.Context, daemon uuid.UUID, q *pb.InventoryQuery, purpose pb.InventoryPurpose) (
-		id uuid.UUID, wait func(context.Context) (inventory.Result, error), err error)
+	inventory.Querier
 	Resources(ctx context.Context, f inventory.Filter, token string, limit int) (inventory.Page, error)
 }
 
@@ -136,7 +135,7 @@ func (q *Queue) turn(ctx context.Context) (next time.Time, err error) {
 		return next, err
 	}
 	for _, b := range unpreviewed {
-		if !previewing[b.No] {
+		if _, begun := previewing[b.No]; !begun {
 			q.beginPreview(ctx, b)
 		}
 	}
@@ -207,15 +206,10 @@ func candidates(tx store.Reader, board *board, b *Batch, checking int) (items []
 	return items, due, nil
 }
 
-func (q *Queue) underWay() (checking map[int64]lane, previewing map[int64]bool) {
+func (q *Queue) underWay() (checking map[int64]lane, previewing map[int64]context.CancelFunc) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	checking, previewing = map[int64]lane{}, map[int64]bool{}
-	maps.Copy(checking, q.checking)
-	for no := range q.previewing {
-		previewing[no] = true
-	}
-	return checking, previewing
+	return maps.Clone(q.checking), maps.Clone(q.previewing)
 }
 
 // background runs do, and then has the queue look again. After an error it waits first, or the same work would begin at once.

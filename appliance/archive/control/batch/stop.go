@@ -2,7 +2,6 @@ package batch
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/google/uuid"
 
@@ -70,7 +69,7 @@ func Hold(tx store.Reader, j *job.Job) (job.Hold, error) {
 }
 
 func pausedBy(tx store.Reader, batchID uuid.UUID, starts bool, daemons ...int64) (job.Hold, error) {
-	if paused, _, err := store.MetaNumber(tx, pausedKey); err != nil || paused != 0 {
+	if paused, err := IsQueuePaused(tx); err != nil || paused {
 		return job.Hold{Why: "the queue is paused", Code: job.QueuePaused}, err
 	}
 	list, err := batchesBetween(tx, batchID, batchID) // none: the batch was pruned before the retention ended
@@ -83,7 +82,7 @@ func pausedBy(tx store.Reader, batchID uuid.UUID, starts bool, daemons ...int64)
 	machines, err := Machines(tx)
 	for _, no := range daemons {
 		if m := machines[no]; m != nil && m.Limit == 0 {
-			return job.Hold{Why: fmt.Sprintf("the limit of daemon %s is 0", m.Name)}, err
+			return job.Hold{Why: m.stoppedText()}, err
 		}
 	}
 	return job.Hold{}, err

@@ -382,12 +382,12 @@ func (s *Service) trace(ctx context.Context, daemon uuid.UUID, waiting bool) err
 		return err
 	}
 	for list := append(now, later...); len(list) > 0; {
-		q := &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES}
+		q := inventory.ResourcesQuery()
 		for len(list) > 0 && len(q.ResourceIds) < tracesPerQuery && proto.Size(q) < traceBytes {
 			q.ResourceIds, q.Footprints = append(q.ResourceIds, list[0].resource), append(q.Footprints, list[0].was.GetFootprint())
 			list = list[1:]
 		}
-		if err := s.query(ctx, daemon, q, pb.InventoryPurpose_INVENTORY_PURPOSE_JOB_MONITORING); err != nil {
+		if err := inventory.Fetch(ctx, s.o.Inventory, daemon, q, pb.InventoryPurpose_INVENTORY_PURPOSE_JOB_MONITORING); err != nil {
 			return err
 		}
 	}

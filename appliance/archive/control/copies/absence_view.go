@@ -108,8 +108,8 @@ func withAbsent(tx store.Reader, list []*Content, only string, machines []*Machi
 		byKey[c.Key] = c
 	}
 	add := func(daemonNo int64, key string, a *AbsentCopy) {
-		i := slices.IndexFunc(machines, func(m *Machine) bool { return m.No == daemonNo })
-		if i < 0 || key == "" || only != "" && key != only || byKey[key] == nil && a.State == Hashing {
+		a.Machine = machineByNo(machines, daemonNo)
+		if a.Machine == nil || key == "" || only != "" && key != only || byKey[key] == nil && a.State == Hashing {
 			return
 		}
 		c := byKey[key]
@@ -117,7 +117,6 @@ func withAbsent(tx store.Reader, list []*Content, only string, machines []*Machi
 			c = &Content{Key: key, Identity: s.GetResource().GetIdentity(), Name: inventory.NameOf(s), Bytes: s.GetLogicalBytes(), Files: s.GetFileCount()}
 			byKey[key], list = c, append(list, c)
 		}
-		a.Machine = machines[i]
 		if a.State != Hashing || !slices.ContainsFunc(c.Absent, func(b *AbsentCopy) bool { return b.Machine == a.Machine && b.ResourceID == a.ResourceID }) {
 			c.Absent = append(c.Absent, a)
 		}

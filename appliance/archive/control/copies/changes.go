@@ -149,13 +149,8 @@ func readable(m *pb.ResourceSummary) bool {
 
 // orderAgain does not keep a restored copy waiting for the hours of scrubs: somebody needs it now.
 func (s *Service) orderAgain(tx *store.Tx, d archive.DaemonRef, ids []string, mark int) error {
-	if len(ids) == 0 {
-		return nil
-	}
-	for some := range slices.Chunk(ids, perCommand) {
-		if err := s.order(tx, d, some, mark == restoredScrubOrdered); err != nil {
-			return err
-		}
+	if err := s.order(tx, d, ids, mark == restoredScrubOrdered); err != nil {
+		return err
 	}
 	for _, id := range ids {
 		if err := setChanged(tx, place{d.No, id}, mark); err != nil {

@@ -76,23 +76,14 @@ func (s *Service) Compare(ctx context.Context) error {
 	return err
 }
 
-func (s *Service) startComparing(ctx context.Context) error {
-	select {
-	case s.comparing <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return fault.Wrap(fault.Canceled, context.Cause(ctx), "stopped waiting for the comparison of folders")
-	}
-}
-
-func (s *Service) stopComparing() { <-s.comparing }
-
 // compareDue returns how many are left for later. Unless somebody waits, a folder whose daemon could not answer is left alone for a while.
 func (s *Service) compareDue(ctx context.Context, awaited bool) (left int, err error) {
-	if err := s.startComparing(ctx); err != nil {
-		return 0, err
+	select {
+	case s.comparing <- struct{}{}:
+	case <-ctx.Done():
+		return 0, fault.Wrap(fault.Canceled, context.Cause(ctx), "stopped waiting for the comparison of folders")
 	}
-	defer s.stopComparing()
+	defer func() { <-s.comparing }()
 	c := &comparer{Service: s, awaited: awaited}
 	if left, err = c.listPastEvictions(ctx); err != nil {
 		return left, err
@@ -365,7 +356,7 @@ func (c *comparer) fetch(ctx context.Context, f *listedFolder) error {
 	if !c.awaited && now < tries.notBefore {
 		return errChanged
 	}
-	err := c.query(ctx, f.daemon.ID, treeOf(at.resource), pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT)
+	err := inventory.Fetch(ctx, c.o.Inventory, f.daemon.ID, inventory.TreeQuery(at.resource), pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT)
 	if err == nil {
 		delete(c.fetches, at)
 		return nil
@@ -379,5 +370,5 @@ func (c *comparer) fetch(ctx context.Context, f *listedFolder) error {
 }
 
 func (c *comparer) relist(ctx context.Context, f *listedFolder) error {
-	return c.query(ctx, f.daemon.ID, resources(f.place().resource), pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT)
+	return inventory.Fetch(ctx, c.o.Inventory, f.daemon.ID, inventory.ResourcesQuery(f.place().resource), pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT)
 }

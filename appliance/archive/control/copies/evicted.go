@@ -27,7 +27,7 @@ func (e eviction) files(tx store.Reader) (files EvictedFiles, err error) {
 	if err != nil {
 		return files, err
 	}
-	back, err := selectRestoredAfter(tx, e)
+	back, err := RestoredAfter(tx, e.source.daemonNo, e.source.resource, e.jobNo)
 	if err != nil {
 		return files, err
 	}

@@ -95,7 +95,7 @@ func (c *comparer) checkEvicted(ctx context.Context, d archive.DaemonRef, isList
 		return k.hasNews() && (!known || u.tree != k.tree)
 	}
 	if !isListed && slices.ContainsFunc(checks, needsList) {
-		if err := c.query(ctx, d.ID, resources(), pb.InventoryPurpose_INVENTORY_PURPOSE_JOB_MONITORING); err != nil {
+		if err := inventory.Fetch(ctx, c.o.Inventory, d.ID, inventory.ResourcesQuery(), pb.InventoryPurpose_INVENTORY_PURPOSE_JOB_MONITORING); err != nil {
 			return err
 		}
 		return c.checkEvicted(ctx, d, true)

@@ -35,11 +35,11 @@ func selectEvictionsNamed(tx store.Reader, name string) ([]eviction, error) {
 	return store.All(tx, scanEviction, sqlEvictions+` AND j.title = ?`, name)
 }
 
-// selectRestoredAfter reads the evicted files that later transfers have brought back to the folder of an eviction.
-func selectRestoredAfter(tx store.Reader, e eviction) ([]folder.File, error) {
+// RestoredAfter reads the evicted files that later transfers have brought back to the folder of an eviction.
+func RestoredAfter(tx store.Reader, daemonNo int64, resourceID string, jobNo int64) ([]folder.File, error) {
 	return queryEvicted(tx, `SELECT f.files FROM archive_evicted_files f CROSS JOIN archive_jobs j USING (job_no)
 		WHERE f.daemon_no = ? AND f.resource_id = ? AND f.job_no > ? AND j.`+jobsql.Transfer+` AND NOT j.`+jobsql.Cancelled+` AND NOT `+jobsql.Undone,
-		e.source.daemonNo, e.source.resource, e.jobNo)
+		daemonNo, resourceID, jobNo)
 }
 
 // placeRestored gives the files that a transfer has stored to the folder that it has committed. Until then they count for none.
@@ -76,12 +76,8 @@ func selectEvictedKey(tx store.Reader, jobNo int64) (key string, err error) {
 // sqlReleased selects the evictions, as j, that have released their files and were not restored.
 const sqlReleased = `j.` + jobsql.Evict + ` AND j.committed = 1 AND NOT j.` + jobsql.Cancelled
 
-// scanFiles appends a stored part to a list.
-func scanFiles(row *store.Row, files []folder.File) ([]folder.File, error) {
-	var part []byte
-	if err := row.Scan(&part); err != nil {
-		return nil, err
-	}
+// DecodeFiles appends a stored part of the files of an eviction to a list.
+func DecodeFiles(files []folder.File, part []byte) ([]folder.File, error) {
 	files, err := folder.Decode(files, part)
 	if err != nil {
 		return nil, fault.Wrap(fault.Corrupt, err, "the files of an eviction cannot be read")
@@ -89,11 +85,21 @@ func scanFiles(row *store.Row, files []folder.File) ([]folder.File, error) {
 	return files, nil
 }
 
-func queryEvicted(tx store.Reader, query string, args ...any) (files []folder.File, err error) {
+// QueryFiles joins the parts that a query selects, in their stored order.
+func QueryFiles(tx store.Reader, query string, args ...any) (files []folder.File, err error) {
 	err = store.Each(tx, func(row *store.Row) (err error) {
-		files, err = scanFiles(row, files)
+		var part []byte
+		if err = row.Scan(&part); err == nil {
+			files, err = DecodeFiles(files, part)
+		}
 		return err
 	}, query, args...)
+	return files, err
+}
+
+// queryEvicted sorts them by path.
+func queryEvicted(tx store.Reader, query string, args ...any) ([]folder.File, error) {
+	files, err := QueryFiles(tx, query, args...)
 	folder.Sort(files)
 	return files, err
 }

@@ -56,7 +56,7 @@ func (c *comparer) listEviction(ctx context.Context, e *unlistedEviction) error 
 // releasedFiles reads a tree, and returns nothing unless it is the one that was evicted.
 func (c *comparer) releasedFiles(ctx context.Context, e *unlistedEviction) ([]folder.File, error) {
 	id := e.def.GetEviction().GetTargetCommit().GetResource().GetResourceId()
-	if err := c.query(ctx, e.keeper, treeOf(id), pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT); err != nil {
+	if err := inventory.Fetch(ctx, c.o.Inventory, e.keeper, inventory.TreeQuery(id), pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT); err != nil {
 		return nil, err
 	}
 	tree, err := c.o.Inventory.Tree(ctx, e.keeper, id)

@@ -69,7 +69,7 @@ func (s *Service) listDue(ctx context.Context, before map[int64]listingAttempts)
 		if a.notBefore <= elapsed {
 			if !d.pending {
 				// This purpose lets a daemon spare idle disks.
-				a.request, _, err = s.o.Inventory.Query(ctx, d.daemon.ID, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES},
+				a.request, _, err = s.o.Inventory.Query(ctx, d.daemon.ID, inventory.ResourcesQuery(),
 					pb.InventoryPurpose_INVENTORY_PURPOSE_JOB_MONITORING)
 				if err != nil && !unanswered(err) {
 					return before, next, err

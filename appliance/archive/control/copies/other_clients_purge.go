@@ -78,11 +78,11 @@ func exposedTorrents(tx store.Reader, jobNo int64) (map[*Machine][]*pb.ResourceS
 // askAbout has a daemon list these torrents, and check its disk for those that lack files.
 func (s *Service) askAbout(ctx context.Context, m *Machine, torrents []*pb.ResourceSummary) error {
 	for some := range slices.Chunk(torrents, tracesPerQuery) {
-		q := &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES}
+		q := inventory.ResourcesQuery()
 		for _, t := range some {
 			q.ResourceIds = append(q.ResourceIds, t.GetResource().GetResourceId())
 		}
-		if err := s.query(ctx, m.ID, q, pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT); err != nil {
+		if err := inventory.Fetch(ctx, s.o.Inventory, m.ID, q, pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT); err != nil {
 			return err
 		}
 	}

@@ -219,10 +219,8 @@ func (s *Service) ScrubAll(ctx context.Context, daemon uuid.UUID, atOnce bool) (
 			case !m.Online:
 				sweep.Refusal = fault.New(fault.Unavailable, "daemon %s is offline", m.Name)
 			default:
-				for some := range slices.Chunk(ids[m.No], perCommand) {
-					if err := s.order(tx, archive.DaemonRef{No: m.No, ID: m.ID}, some, atOnce); err != nil {
-						return err
-					}
+				if err := s.order(tx, archive.DaemonRef{No: m.No, ID: m.ID}, ids[m.No], atOnce); err != nil {
+					return err
 				}
 				u, err := inventory.SelectUnhashed(tx, m.No)
 				if err != nil {
@@ -253,8 +251,14 @@ func settled(s *pb.ResourceSummary) bool {
 		s.GetCompletedSelectedBytes() >= s.GetSelectedBytes()
 }
 
+// order has the copies scrubbed, by as many commands as that takes.
 func (s *Service) order(tx *store.Tx, d archive.DaemonRef, ids []string, atOnce bool) error {
-	return s.enqueue(tx, d, &pb.ScrubCopies{ResourceIds: ids, AtOnce: atOnce})
+	for some := range slices.Chunk(ids, perCommand) {
+		if err := s.enqueue(tx, d, &pb.ScrubCopies{ResourceIds: some, AtOnce: atOnce}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (s *Service) enqueue(tx *store.Tx, d archive.DaemonRef, order *pb.ScrubCopies) error {
@@ -290,12 +294,7 @@ func (s *Service) OrderOverdue(ctx context.Context) (n int, err error) {
 			if err := markOrdered(tx, m.No, ids); err != nil {
 				return err
 			}
-			for some := range slices.Chunk(ids, perCommand) {
-				if err := s.order(tx, archive.DaemonRef{No: m.No, ID: m.ID}, some, false); err != nil {
-					return err
-				}
-			}
-			return nil
+			return s.order(tx, archive.DaemonRef{No: m.No, ID: m.ID}, ids, false)
 		})
 		if err != nil {
 			return n, err

@@ -151,13 +151,13 @@ func (s *Service) ask(ctx context.Context, d archive.DaemonRef) error {
 	if err != nil || len(list) == 0 {
 		return err
 	}
-	q := resources()
+	q := inventory.ResourcesQuery()
 	for _, c := range list {
 		q.ResourceIds = append(q.ResourceIds, c.resource)
 	}
 	asked := s.o.Clock.Now()
 	// For this purpose a daemon does not pass over content that it has still to read, which would then count as gone.
-	if err := s.query(ctx, d.ID, q, pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT); err != nil {
+	if err := inventory.Fetch(ctx, s.o.Inventory, d.ID, q, pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT); err != nil {
 		return err
 	}
 	var current int
@@ -185,21 +185,3 @@ func (s *Service) ask(ctx context.Context, d archive.DaemonRef) error {
 }
 
 var errHashing = fault.New(fault.Unavailable, "the daemon is still hashing")
-
-// query waits until the inventory has a daemon's answer.
-func (s *Service) query(ctx context.Context, daemon uuid.UUID, q *pb.InventoryQuery, purpose pb.InventoryPurpose) error {
-	_, wait, err := s.o.Inventory.Query(ctx, daemon, q, purpose)
-	if err == nil {
-		_, err = wait(ctx)
-	}
-	return err
-}
-
-// resources asks for all if no ID is given.
-func resources(ids ...string) *pb.InventoryQuery {
-	return &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES, ResourceIds: ids}
-}
-
-func treeOf(id string) *pb.InventoryQuery {
-	return &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE, ResourceIds: []string{id}}
-}

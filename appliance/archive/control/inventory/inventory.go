@@ -102,6 +102,31 @@ func (i *Inventory) Query(ctx context.Context, daemon uuid.UUID, q *pb.Inventory
 	return r.ID, func(ctx context.Context) (Result, error) { return i.Wait(ctx, r.No) }, nil
 }
 
+// Querier is an Inventory, as far as Fetch needs one.
+type Querier interface {
+	Query(ctx context.Context, daemon uuid.UUID, q *pb.InventoryQuery, purpose pb.InventoryPurpose) (
+		id uuid.UUID, wait func(context.Context) (Result, error), err error)
+}
+
+// Fetch asks a daemon, and waits until its answer is stored.
+func Fetch(ctx context.Context, i Querier, daemon uuid.UUID, q *pb.InventoryQuery, purpose pb.InventoryPurpose) error {
+	_, wait, err := i.Query(ctx, daemon, q, purpose)
+	if err == nil {
+		_, err = wait(ctx)
+	}
+	return err
+}
+
+// ResourcesQuery asks for all resources if no ID is given.
+func ResourcesQuery(ids ...string) *pb.InventoryQuery {
+	return &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES, ResourceIds: ids}
+}
+
+// TreeQuery asks for the content tree of a resource.
+func TreeQuery(id string) *pb.InventoryQuery {
+	return &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE, ResourceIds: []string{id}}
+}
+
 // Ask is Query within the caller's transaction, also for a daemon that is offline: the question then waits for it. It is
 // refused with Unavailable (BUSY) when the daemon has too many requests open.
 func (i *Inventory) Ask(tx *store.Tx, daemon archive.DaemonRef, q *pb.InventoryQuery, purpose pb.InventoryPurpose) (Request, error) {

@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"strconv"
@@ -49,10 +50,7 @@ func (i *Inventory) Resources(ctx context.Context, f Filter, token string, limit
 
 // NameOf is the name under which a resource is listed.
 func NameOf(s *pb.ResourceSummary) string {
-	if n := s.GetResource().GetIdentity().GetDisplayName(); n != "" {
-		return n
-	}
-	return s.GetResource().GetResourceId()
+	return cmp.Or(s.GetResource().GetIdentity().GetDisplayName(), s.GetResource().GetResourceId())
 }
 
 func (p Place) token() string {

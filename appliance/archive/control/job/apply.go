@@ -139,9 +139,7 @@ func (jt *jobTx) timeOf(was Job, c cause) error {
 	if j.State == stateCompleted {
 		j.Permille = archive.CompleteWeight // also where a person took it as completed
 	}
-	if p := int(archive.CompletedPermille(j.Operation, j.Position)); j.Permille < p {
-		j.Permille = p
-	}
+	j.Permille = max(j.Permille, int(archive.CompletedPermille(j.Operation, j.Position)))
 	if j.State != stateWaiting {
 		j.RetryAt, j.WaitDetail = time.Time{}, ""
 		return nil
@@ -405,9 +403,6 @@ func (jt *jobTx) alert(a decide.Alert, c cause) error {
 	words := explainCode(a.Code)
 	if m := c.detail.GetMessage(); m != "" && c.detail.GetCode() == a.Code {
 		words = m
-	}
-	if words == "" {
-		words = c.what
 	}
 	if a.Kind == archive.AlertLastCopy {
 		return jt.alertLastCopy(words)

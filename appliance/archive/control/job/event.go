@@ -38,7 +38,7 @@ func (e *Engine) Event(ctx context.Context, link archive.Link, m *pb.JobEvent) (
 			return err
 		}
 		if verdict.Ruling == decide.Accept || verdict.Ruling == decide.Repeat {
-			ack = jt.eventAck(false)
+			ack = jt.eventAck()
 		}
 		jt.done()
 		return nil
@@ -66,9 +66,8 @@ func (e *Engine) count(v decide.Verdict, m *pb.JobEvent) {
 }
 
 // eventAck is what control has stored of the job.
-func (jt *jobTx) eventAck(goAhead bool) *pb.JobEventAck {
-	return &pb.JobEventAck{JobId: jt.row.ID.String(), PersistedThrough: uint64(jt.row.Sequence), Revision: uint64(jt.row.Revision),
-		GoAhead: goAhead}
+func (jt *jobTx) eventAck() *pb.JobEventAck {
+	return &pb.JobEventAck{JobId: jt.row.ID.String(), PersistedThrough: uint64(jt.row.Sequence), Revision: uint64(jt.row.Revision)}
 }
 
 // arrived judges an event of a participant and does what the judgement says.

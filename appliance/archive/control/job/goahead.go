@@ -2,6 +2,7 @@ package job
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/archive/control/decide"
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
@@ -150,9 +152,7 @@ func (a *acks) next(retry time.Duration, now time.Time) (at time.Time, due []int
 				due = append(due, daemonNo)
 				break
 			}
-			if at.IsZero() || t.Before(at) {
-				at = t
-			}
+			at = clock.Sooner(at, t)
 		}
 	}
 	return at, due
@@ -210,13 +210,7 @@ func (e *Engine) repeats(tx store.Reader, row Job, p Participant, ahead bool) (b
 		return false, nil
 	}
 	cmds, err := command.Standing(tx, row.No)
-	if err != nil {
-		return false, err
-	}
-	for _, c := range cmds {
-		if c.Daemon.No == p.DaemonNo && c.State == command.Accepted && c.Lease == pb.LeaseState_LEASE_STATE_OPEN {
-			return true, nil
-		}
-	}
-	return false, nil
+	return slices.ContainsFunc(cmds, func(c command.Row) bool {
+		return c.Daemon.No == p.DaemonNo && c.State == command.Accepted && c.LeaseOpen()
+	}), err
 }

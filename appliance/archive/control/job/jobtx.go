@@ -42,11 +42,7 @@ func (e *Engine) change(ctx context.Context, op string, jobNo int64, decide func
 
 // with runs a decision about a job in the caller's transaction.
 func (e *Engine) with(tx *store.Tx, jobNo int64, decide func(*jobTx) error) error {
-	row, err := ByNo(tx, jobNo)
-	if err != nil {
-		return err
-	}
-	jt, err := e.load(tx, row)
+	jt, err := e.loadByNo(tx, jobNo)
 	if err != nil {
 		return err
 	}
@@ -70,6 +66,14 @@ func (e *Engine) load(tx *store.Tx, row Job) (*jobTx, error) {
 		jt.tx = tx
 	}
 	return jt, err
+}
+
+func (e *Engine) loadByNo(tx *store.Tx, jobNo int64) (*jobTx, error) {
+	row, err := ByNo(tx, jobNo)
+	if err != nil {
+		return nil, err
+	}
+	return e.load(tx, row)
 }
 
 // read is load for a read transaction.

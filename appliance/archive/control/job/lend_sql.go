@@ -45,10 +45,7 @@ func selectBorrower(tx store.Reader, jobNo, daemonNo int64) (id uuid.UUID, found
 
 // selectLent returns the reservations that a job has borrowed, each with the number of its lender.
 func selectLent(tx store.Reader, borrowerNo int64) ([]Reservation, error) {
-	return store.All(tx, func(row *store.Row) (v Reservation, err error) {
-		err = row.Scan(&v.JobNo, &v.DaemonNo, &v.Kind, &v.Name)
-		return v, err
-	}, `SELECT min(j.job_no), held.daemon_no, held.kind, held.name FROM archive_jobs j INDEXED BY archive_jobs_open
+	return store.All(tx, scanReservation, `SELECT min(j.job_no), held.daemon_no, held.kind, held.name FROM archive_jobs j INDEXED BY archive_jobs_open
 		CROSS JOIN archive_reservations lent ON lent.job_no = j.job_no
 			AND lent.daemon_no = j.target_daemon_no
 		CROSS JOIN archive_reservations held USING (daemon_no, kind, name)

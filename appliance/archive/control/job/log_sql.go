@@ -150,11 +150,13 @@ func selectHolder(tx store.Reader, v Reservation) (no int64, err error) {
 	return no, err
 }
 
+func scanReservation(row *store.Row) (v Reservation, err error) {
+	err = row.Scan(&v.JobNo, &v.DaemonNo, &v.Kind, &v.Name)
+	return v, err
+}
+
 func selectReservations(tx store.Reader, jobNo int64) ([]Reservation, error) {
-	return store.All(tx, func(row *store.Row) (v Reservation, err error) {
-		err = row.Scan(&v.JobNo, &v.DaemonNo, &v.Kind, &v.Name)
-		return v, err
-	}, `SELECT job_no, daemon_no, kind, name FROM archive_reservations WHERE job_no = ?
+	return store.All(tx, scanReservation, `SELECT job_no, daemon_no, kind, name FROM archive_reservations WHERE job_no = ?
 		AND released_at IS NULL ORDER BY reservation_no`, jobNo)
 }
 
@@ -185,11 +187,9 @@ func releaseReservations(tx *store.Tx, jobNo int64) error {
 }
 
 func insertEntry(tx *store.Tx, e *Entry) error {
-	res, err := tx.Exec(`INSERT INTO archive_timeline (job_no, daemon_no, command_no, at, event, state, detail)
+	return tx.Do(`INSERT INTO archive_timeline (job_no, daemon_no, command_no, at, event, state, detail)
 		VALUES (?, ?, ?, ?, ?, ?, ?)`, e.JobNo, store.OrNull(e.DaemonNo), store.OrNull(e.CommandNo), e.At, e.Event, int32(e.State),
 		string(e.Detail))
-	e.No = res.LastInsertID()
-	return err
 }
 
 // selectTimeline returns up to limit entries after the number, oldest first.

@@ -216,19 +216,13 @@ func (e *Engine) Resolve(ctx context.Context, id uuid.UUID, d Decision, reason s
 // decision carries a decision of a person out. What the job's state does not take is refused and changes nothing.
 func (e *Engine) decision(ctx context.Context, id uuid.UUID, ev decide.Event, c cause) error {
 	return e.update(ctx, "job_decision", func(tx *store.Tx) error {
-		if err := precondition.Check(ctx, tx); err != nil {
-			return err
-		}
-		row, err := find(tx, id)
-		if err != nil {
-			return err
-		}
-		jt, err := e.load(tx, row)
+		jt, err := e.loadAsked(ctx, tx, id)
 		if err != nil {
 			return err
 		}
 		defer jt.done()
-		if ev == (decide.OperatorCancel{}) && row.EvictNo != 0 {
+		wasHeld := jt.row.State == stateManual
+		if ev == (decide.OperatorCancel{}) && jt.row.EvictNo != 0 {
 			return jt.cancelChained(c)
 		}
 		if ev == (decide.OperatorRestore{}) {
@@ -239,11 +233,23 @@ func (e *Engine) decision(ctx context.Context, id uuid.UUID, ev decide.Event, c 
 		if err := jt.advance(ev, c); err != nil {
 			return err
 		}
-		if row.State == stateManual && jt.row.State != stateManual {
+		if wasHeld && jt.row.State != stateManual {
 			return jt.clearAlerts()
 		}
 		return nil
 	})
+}
+
+// loadAsked loads the job that a person names, if the precondition of their request holds.
+func (e *Engine) loadAsked(ctx context.Context, tx *store.Tx, id uuid.UUID) (*jobTx, error) {
+	if err := precondition.Check(ctx, tx); err != nil {
+		return nil, err
+	}
+	row, err := find(tx, id)
+	if err != nil {
+		return nil, err
+	}
+	return e.load(tx, row)
 }
 
 // alertsOfEnd closes the alerts of a job that has just ended: nobody has anything more to do about it. Those that its end

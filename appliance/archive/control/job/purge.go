@@ -33,12 +33,8 @@ func (e *Engine) checkTarget(ctx context.Context, jobNo int64) error {
 	var asked *jobTx
 	var revision string
 	var found *pb.ErrorDetail
-	err := e.o.Store.View(ctx, func(tx store.Reader) error {
-		row, err := ByNo(tx, jobNo)
-		if err != nil {
-			return err
-		}
-		if asked, err = e.read(tx, row); err != nil {
+	err := e.o.Store.View(ctx, func(tx store.Reader) (err error) {
+		if asked, err = e.readByNo(tx, jobNo); err != nil {
 			return err
 		}
 		if found, err = asked.lent(); err != nil {

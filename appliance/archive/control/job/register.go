@@ -68,11 +68,7 @@ func (e *Engine) OnRegister(tx *store.Tx, link archive.Link, cursors []*pb.JobCu
 		return nil
 	}
 	for _, no := range order {
-		row, err := ByNo(tx, no)
-		if err != nil {
-			return nil, err
-		}
-		jt, err := e.register(tx, row, link, listed[no], found)
+		jt, err := e.register(tx, no, link, listed[no], found)
 		if err != nil {
 			return nil, err
 		}
@@ -124,8 +120,8 @@ func (e *Engine) forgetDecisions(tx *store.Tx, jobs []int64, link archive.Link) 
 }
 
 // register decides one known job at a daemon that has just registered.
-func (e *Engine) register(tx *store.Tx, row Job, link archive.Link, k *decide.Cursor, found registry.Rollback) (*jobTx, error) {
-	jt, err := e.load(tx, row)
+func (e *Engine) register(tx *store.Tx, jobNo int64, link archive.Link, k *decide.Cursor, found registry.Rollback) (*jobTx, error) {
+	jt, err := e.loadByNo(tx, jobNo)
 	if err != nil {
 		return nil, err
 	}
@@ -147,10 +143,9 @@ func (e *Engine) register(tx *store.Tx, row Job, link archive.Link, k *decide.Cu
 		jt.wakes[q.DaemonNo] = true // what waited for this registration may go now, also to the others (archive 4.6)
 	}
 	in := decide.Input{Job: &jt.view, Role: role, K: k, Registration: true, NewEpoch: found.NewEpoch, RolledBack: found.Daemon}
-	if row.State == statePending || row.State == statePreflight || row.State == stateWaiting && row.Kept == statePreflight {
-		if k == nil {
-			return jt, e.registeredEarly(jt, p, link)
-		}
+	isEarly := jt.row.State == statePending || jt.row.State == statePreflight || jt.row.State == stateWaiting && jt.row.Kept == statePreflight
+	if isEarly && k == nil {
+		return jt, e.registeredEarly(jt, p, link)
 	}
 	if err := jt.reconciled(in, "the daemon registered"); err != nil {
 		return nil, err

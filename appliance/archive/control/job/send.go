@@ -13,7 +13,7 @@ import (
 // MaySend implements command.Handler: a command of a job goes out once the job is decided at the daemon and nothing of
 // archive 4.5 or 4.6 holds it back.
 func (e *Engine) MaySend(tx store.Reader, link archive.Link, row command.Row) (bool, error) {
-	jt, err := e.jobOf(tx, row)
+	jt, err := e.readByNo(tx, row.JobNo)
 	if err != nil {
 		return false, err
 	}
@@ -24,8 +24,8 @@ func (e *Engine) MaySend(tx store.Reader, link archive.Link, row command.Row) (b
 	return decides(row.Kind) || jt.at(row.Daemon.No).Decided == link.Generation, nil
 }
 
-func (e *Engine) jobOf(tx store.Reader, row command.Row) (*jobTx, error) {
-	j, err := ByNo(tx, row.JobNo)
+func (e *Engine) readByNo(tx store.Reader, jobNo int64) (*jobTx, error) {
+	j, err := ByNo(tx, jobNo)
 	if err != nil {
 		return nil, err
 	}
@@ -39,7 +39,7 @@ func decides(k command.Kind) bool {
 
 // HeldBecause implements command.Explainer.
 func (e *Engine) HeldBecause(rtx store.Reader, row command.Row) (string, error) {
-	jt, err := e.jobOf(rtx, row)
+	jt, err := e.readByNo(rtx, row.JobNo)
 	if err != nil {
 		return "", err
 	}

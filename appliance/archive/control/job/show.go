@@ -75,15 +75,11 @@ func (e *Engine) Show(ctx context.Context, id uuid.UUID) (Detail, error) {
 }
 
 // DetailIn is Show in the caller's transaction, without the alerts.
-func (e *Engine) DetailIn(tx store.Reader, id uuid.UUID) (Detail, error) {
+func (e *Engine) DetailIn(tx store.Reader, id uuid.UUID) (d Detail, err error) {
 	row, err := find(tx, id)
 	if err != nil {
-		return Detail{}, err
+		return d, err
 	}
-	return e.detail(tx, row)
-}
-
-func (e *Engine) detail(tx store.Reader, row Job) (d Detail, err error) {
 	if d.Listed, err = e.listed(tx, row); err != nil {
 		return d, err
 	}

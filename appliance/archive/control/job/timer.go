@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/archive/control/decide"
 
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/kit/wake"
 	"signalbox/store"
@@ -83,12 +84,7 @@ func (e *Engine) turn(ctx context.Context) (next time.Time, err error) {
 		e.o.Hub.Wake(archive.DaemonKey(no))
 	}
 	until := now.Add(time.Hour) // at the latest, to notice a clock that was set back
-	for _, at := range []time.Time{next, again} {
-		if !at.IsZero() && at.Before(until) {
-			until = at
-		}
-	}
-	return until, behind
+	return clock.Sooner(until, clock.Sooner(next, again)), behind
 }
 
 // catchUp is for a new process, and for a clock that was set back. It finds the preflights that were lost, and brings forward
@@ -147,9 +143,7 @@ func (jt *jobTx) askAgain() error {
 			continue
 		}
 		if late := c.AckedAt.Add(snapshotWait); late.After(now) && !c.AckedAt.After(now) {
-			if jt.row.RetryAt.IsZero() || late.Before(jt.row.RetryAt) {
-				jt.row.RetryAt = late
-			}
+			jt.row.RetryAt = clock.Sooner(jt.row.RetryAt, late)
 			continue
 		}
 		if err := jt.current(); err != nil {

@@ -10,7 +10,6 @@ import (
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
 	"signalbox/store"
-	"signalbox/store/precondition"
 )
 
 // A refresh has ended by the time somebody wants it undone, so the undo is a job of its own. It is an ADOPT, because it needs only
@@ -18,8 +17,7 @@ import (
 
 // IsRefresh reports a refresh that is not a repair.
 func (j *Job) IsRefresh() bool {
-	asked := j.Request
-	return asked.Refresh && asked.Mend == ""
+	return j.Request.Refresh && j.Request.Mend == ""
 }
 
 // mayUndo says why the job cannot be undone; nil if it can. undoJob is as in Detail.
@@ -44,18 +42,11 @@ func (e *Engine) UndoRefresh(ctx context.Context, id uuid.UUID, reason string, b
 		return undo, fault.Field("reason", "must have at most %d bytes", maxReason)
 	}
 	err = e.update(ctx, "job_undo", func(tx *store.Tx) error {
-		if err := precondition.Check(ctx, tx); err != nil {
-			return err
-		}
-		row, err := find(tx, id)
+		refresh, err := e.loadAsked(ctx, tx, id)
 		if err != nil {
 			return err
 		}
-		refresh, err := e.load(tx, row)
-		if err != nil {
-			return err
-		}
-		n := newJob{title: row.Title, by: by.Principal}
+		n := newJob{title: refresh.row.Title, by: by.Principal}
 		if n.request, err = refresh.undoRequest(); err != nil {
 			return err
 		}

@@ -148,10 +148,6 @@ func (w *world) awaitComparisons(p *Policy, key string) (outcome, bool) {
 
 // loadCompared is load after all comparisons that can be made now.
 func (s *Service) loadCompared(ctx context.Context, first func(store.Reader, *world) error) (*world, error) {
-	return s.loadComparedWithin(ctx, lookPatience, first)
-}
-
-func (s *Service) loadComparedWithin(ctx context.Context, patience time.Duration, first func(store.Reader, *world) error) (*world, error) {
 	w, err := s.load(ctx, first)
 	if err != nil || len(w.comparing) == 0 {
 		return w, err
@@ -159,7 +155,7 @@ func (s *Service) loadComparedWithin(ctx context.Context, patience time.Duration
 	if err := s.o.Copies.Want(ctx, w.unwished); err != nil {
 		return nil, err
 	}
-	patient, cancel := context.WithTimeout(ctx, patience)
+	patient, cancel := context.WithTimeout(ctx, lookPatience)
 	defer cancel()
 	if err := s.o.Copies.Compare(patient); err != nil && patient.Err() == nil {
 		return nil, err

@@ -57,12 +57,12 @@ func (s *Service) askCopy(ctx context.Context, x *copies.Copy, stays bool) error
 	// One that was never read back does not count whatever it has, and may have no tree at all.
 	if id := x.Summary.GetResource().GetIdentity(); stays && !x.ReadAt.IsZero() && id.GetInfohashV1()+id.GetInfohashV2() != "" {
 		var failed *inventory.QueryError
-		err := s.askFor(ctx, x.DaemonID, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE, ResourceIds: []string{x.ResourceID}}, purpose)
+		err := s.askFor(ctx, x.DaemonID, inventory.TreeQuery(x.ResourceID), purpose)
 		if err != nil && (!errors.As(err, &failed) || failed.Detail.GetCode() != pb.ErrorCode_ERROR_CODE_NOT_FOUND) {
 			return err
 		}
 	}
-	return s.askFor(ctx, x.DaemonID, resources(x.ResourceID), purpose)
+	return s.askFor(ctx, x.DaemonID, inventory.ResourcesQuery(x.ResourceID), purpose)
 }
 
 // MayPurge says why the trash of an eviction must stay; nil if it may go. A policy's reason comes first, because a copy that it

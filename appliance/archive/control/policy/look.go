@@ -47,15 +47,7 @@ func (s *Service) ask(ctx context.Context, daemon uuid.UUID, q *pb.InventoryQuer
 func (s *Service) askFor(ctx context.Context, daemon uuid.UUID, q *pb.InventoryQuery, purpose pb.InventoryPurpose) error {
 	ctx, cancel := context.WithTimeout(ctx, lookPatience)
 	defer cancel()
-	_, wait, err := s.o.Inventory.Query(ctx, daemon, q, purpose)
-	if err == nil {
-		_, err = wait(ctx)
-	}
-	return err
-}
-
-func resources(ids ...string) *pb.InventoryQuery {
-	return &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES, ResourceIds: ids}
+	return inventory.Fetch(ctx, s.o.Inventory, daemon, q, purpose)
 }
 
 // look asks the daemons for their roots and resources, all at once; the errors are in their order.
@@ -65,7 +57,7 @@ func (s *Service) look(ctx context.Context, daemons []*batch.Machine) []error {
 	for i, m := range daemons {
 		wg.Go(func() {
 			if errs[i] = s.askForStorage(ctx, m); errs[i] == nil {
-				errs[i] = s.ask(ctx, m.ID, resources())
+				errs[i] = s.ask(ctx, m.ID, inventory.ResourcesQuery())
 			}
 		})
 	}
@@ -211,7 +203,7 @@ func (s *Service) glanceAt(ctx context.Context, w *world) (next time.Time) {
 		last := s.lastGlance[no]
 		if !last.Add(max(last.Sub(g.since), firstGlance)).After(w.now) {
 			last, s.lastGlance[no] = w.now, w.now
-			_ = s.ask(ctx, w.machines[no].ID, resources(g.ids...)) // an answer wakes the next turn; without one it is asked again
+			_ = s.ask(ctx, w.machines[no].ID, inventory.ResourcesQuery(g.ids...)) // an answer wakes the next turn; without one it is asked again
 		}
 		next = clock.Sooner(next, last.Add(max(last.Sub(g.since), firstGlance)))
 	}

@@ -21,20 +21,18 @@ func selectMembers(tx store.Reader, key string) (map[heldKey]member, error) {
 }
 
 // putMember stores a change. Only content that the source lists is added, or its heir, so a plan made before a Forget does not undo it.
-func putMember(tx *store.Tx, policyNo int64, m memberChange) (err error) {
+func putMember(tx *store.Tx, policyNo int64, m memberChange) error {
 	switch {
 	case m.resourceID == "":
-		err = tx.Do(`DELETE FROM archive_policy_content WHERE content = ? AND batch_no = ?`, m.key, policyNo)
+		return tx.Do(`DELETE FROM archive_policy_content WHERE content = ? AND batch_no = ?`, m.key, policyNo)
 	case m.missingAt.IsZero(), m.inherited:
-		err = tx.Do(`INSERT OR REPLACE INTO archive_policy_content (batch_no, content, resource_id, missing_at, dropped, fate, behind_at)
+		return tx.Do(`INSERT OR REPLACE INTO archive_policy_content (batch_no, content, resource_id, missing_at, dropped, fate, behind_at)
 			VALUES (?, ?, ?, ?, ?, ?, ?)`,
 			policyNo, m.key, m.resourceID, m.missingAt, m.dropped, string(m.fate), m.behindAt)
-	default:
-		err = tx.Do(`UPDATE archive_policy_content SET missing_at = ?1, dropped = ?2, fate = ?3
-			WHERE content = ?4 AND batch_no = ?5 `,
-			m.missingAt, m.dropped, string(m.fate), m.key, policyNo)
 	}
-	return err
+	return tx.Do(`UPDATE archive_policy_content SET missing_at = ?1, dropped = ?2, fate = ?3
+		WHERE content = ?4 AND batch_no = ?5`,
+		m.missingAt, m.dropped, string(m.fate), m.key, policyNo)
 }
 
 func deleteMembers(tx *store.Tx, policyNo int64) error {

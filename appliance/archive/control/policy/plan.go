@@ -244,12 +244,7 @@ func waitf(format string, args ...any) outcome { return outcome{why: fmt.Sprintf
 
 func (pl *planner) decide(c *copies.Content) Decision {
 	d := Decision{Key: c.Key, Name: c.Name, Qualifier: c.Qualifier, Bytes: c.Bytes, Copies: c.Independent(), Dropped: pl.dropped(pl.p, c)}
-	for _, x := range c.Copies {
-		d.corrupt = d.corrupt || x.Damaged > 0
-		if x.Sound() && !slices.Contains(d.At, x.Daemon) {
-			d.At = append(d.At, x.Daemon)
-		}
-	}
+	d.At, d.corrupt = soundDaemons(c), slices.ContainsFunc(c.Copies, func(x *copies.Copy) bool { return x.Damaged > 0 })
 	o, comparing := pl.awaitComparisons(pl.p, c.Key)
 	if _, busy := pl.underWay(c); busy && d.Copies > 0 && pl.p.source(c) != nil || !comparing {
 		o, comparing = pl.next(c), false

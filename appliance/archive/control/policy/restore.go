@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/archive/control/backups"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
@@ -71,7 +72,7 @@ func (s *Service) Restoration(ctx context.Context, ref string, to uuid.UUID) (r 
 		return r, nil
 	}
 	// By an older inventory, a new disk would seem to have everything.
-	if err := s.ask(ctx, r.Target.ID, resources()); err != nil {
+	if err := s.ask(ctx, r.Target.ID, inventory.ResourcesQuery()); err != nil {
 		return r, fault.New(fault.Conflict, "daemon %s could not list its content: %s; if its disk was replaced, run "+
 			"`signalbox daemon accept ROOT --empty --config FILE` there and start it again", r.Target.Name, fault.Message(err))
 	}

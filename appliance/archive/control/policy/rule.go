@@ -9,6 +9,7 @@
 package policy
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -120,9 +121,7 @@ func validName(name string) error {
 
 // complete sets the defaults, and checks what needs no look at anything else.
 func (r *Rule) complete() error {
-	if r.Every == 0 {
-		r.Every = DefaultEvery
-	}
+	r.Every = cmp.Or(r.Every, DefaultEvery)
 	if err := r.Selection.Validate(); err != nil {
 		return err
 	}

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/google/uuid"
-
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/backups"
@@ -201,8 +199,8 @@ func (s *Service) Admit(tx *store.Tx, it *batch.Item, jobNo int64, previewed *pb
 	if err != nil {
 		return false, err
 	}
-	key := it.Content
-	if isFolderKey(key) && it.Request.Operation == transfer && it.Request.Source == w.sourceOf(it.BatchNo) { // it may have changed since
+	key, at := it.Content, slices.IndexFunc(w.policies, func(p *Policy) bool { return p.No == it.BatchNo })
+	if isFolderKey(key) && it.Request.Operation == transfer && at >= 0 && it.Request.Source == w.policies[at].Rule.Source { // it may have changed since
 		it.Content = copies.KeyOf(previewed)
 		if key, err = selectFolderKey(tx, it.SourceNo, it.Request.ResourceID); err != nil {
 			return false, err
@@ -212,7 +210,6 @@ func (s *Service) Admit(tx *store.Tx, it *batch.Item, jobNo int64, previewed *pb
 		}
 	}
 	c, err := contentWithGroup(tx, key)
-	at := slices.IndexFunc(w.policies, func(p *Policy) bool { return p.No == it.BatchNo })
 	if err != nil || c == nil || at < 0 {
 		return false, err
 	}
@@ -232,14 +229,4 @@ func (s *Service) Admit(tx *store.Tx, it *batch.Item, jobNo int64, previewed *pb
 		}
 	}
 	return err == nil, err
-}
-
-// sourceOf is uuid.Nil for a policy that was removed.
-func (w *world) sourceOf(policyNo int64) uuid.UUID {
-	for _, p := range w.policies {
-		if p.No == policyNo {
-			return p.Rule.Source
-		}
-	}
-	return uuid.Nil
 }

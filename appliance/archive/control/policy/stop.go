@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/job"
+	"signalbox/appliance/kit/human"
 	"signalbox/store"
 )
 
@@ -44,9 +45,5 @@ func trashNotes(tx store.Reader, p *Policy) ([]string, error) {
 	if err != nil || n == 0 {
 		return nil, err
 	}
-	sources := fmt.Sprintf("%d sources", n)
-	if n == 1 {
-		sources = "1 source"
-	}
-	return []string{"the policy has " + sources + " in the trash; once it is enabled, what is overdue stays for another retention period and is then purged"}, nil
+	return []string{"the policy has " + human.Count(n, "source") + " in the trash; once it is enabled, what is overdue stays for another retention period and is then purged"}, nil
 }

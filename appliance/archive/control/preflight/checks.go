@@ -149,17 +149,15 @@ func gatesOf(methods []pb.MaterializeMethod) (out []string) {
 
 func checkCapabilities(f *Facts) *pb.ErrorDetail {
 	both, sourceOnly, targetOnly := needed(f)
-	for _, side := range []struct {
-		p    *Peer
-		list [][]string
-	}{{&f.Source, [][]string{both, sourceOnly}}, {&f.Target, [][]string{both, targetOnly}}} {
-		for _, list := range side.list {
-			for _, c := range list {
-				if !side.p.Has(c) {
-					return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "use other options, or a daemon that has it",
-						fmt.Sprintf("daemon %s does not announce %s, which this job needs", side.p.Name, c), "daemon", side.p.Name, "capability", c)
-				}
-			}
+	return cmp.Or(f.Source.lacks(slices.Concat(both, sourceOnly)), f.Target.lacks(slices.Concat(both, targetOnly)))
+}
+
+// lacks refuses a daemon for the first of the capabilities that it has not announced.
+func (p *Peer) lacks(capabilities []string) *pb.ErrorDetail {
+	for _, c := range capabilities {
+		if !p.Has(c) {
+			return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "use other options, or a daemon that has it",
+				fmt.Sprintf("daemon %s does not announce %s, which this job needs", p.Name, c), "daemon", p.Name, "capability", c)
 		}
 	}
 	return nil
@@ -214,10 +212,7 @@ func checkSource(f *Facts) *pb.ErrorDetail {
 }
 
 func checkTarget(f *Facts) *pb.ErrorDetail {
-	found := ""
-	if f.TargetTree != nil {
-		found = f.TargetTree.Revision
-	}
+	_, found := f.revisions()
 	if f.Previewed && f.Operation != adopt && found != f.PreviewedTarget {
 		return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "make a new preview",
 			fmt.Sprintf("what daemon %s has of the content has changed since the preview", f.Target.Name), "expected", f.PreviewedTarget, "found", found)
@@ -384,15 +379,10 @@ func checkRequested(f *Facts) *pb.ErrorDetail {
 }
 
 func checkBackend(f *Facts) *pb.ErrorDetail {
-	state := f.SourceTree.Header.GetBackendState()
-	ok := false
-	switch state {
+	switch state := f.SourceTree.Header.GetBackendState(); state {
 	case pb.BackendState_BACKEND_STATE_SEEDING, pb.BackendState_BACKEND_STATE_STOPPED_COMPLETE, pb.BackendState_BACKEND_STATE_NOT_MANAGED:
-		ok = true
-	case pb.BackendState_BACKEND_STATE_STOPPED_INCOMPLETE:
-		ok = true // check 7 has found every requested file complete
-	}
-	if !ok {
+	case pb.BackendState_BACKEND_STATE_STOPPED_INCOMPLETE: // check 7 has found every requested file complete
+	default:
 		return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "wait until its client is done, or stop the torrent there",
 			fmt.Sprintf("the content at daemon %s is in state %s", f.Source.Name, stateText(state)), "found", stateText(state))
 	}

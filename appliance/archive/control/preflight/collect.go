@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/route"
 	"signalbox/appliance/archive/files/folder"
@@ -51,9 +52,7 @@ func (p *collector) collect(ctx context.Context, o order) (f *Facts, detail *pb.
 	f.OfBatch = o.request.Origin.Batch != uuid.Nil
 	f.Undoes = o.request.Undoes
 	f.Ignore, _ = folder.ParseIgnore(o.request.Ignore) // checked with the request
-	if f.MaxVerifyAge == 0 {
-		f.MaxVerifyAge = archive.DefaultMaxVerifyAge
-	}
+	f.MaxVerifyAge = cmp.Or(f.MaxVerifyAge, archive.DefaultMaxVerifyAge)
 	if o.request.Parent != uuid.Nil {
 		f.ParentID = o.request.Parent.String()
 	}
@@ -155,7 +154,7 @@ func (p *collector) registryFacts(tx store.Reader, f *Facts, o order) error {
 	if err != nil || !ok {
 		return err
 	}
-	f.Route = &RouteFacts{No: row.No, Name: row.Name, Message: row.Message}
+	f.Route = &RouteFacts{Name: row.Name, Message: row.Message}
 	if f.Route.Way, err = route.WayOf(tx, row); err != nil {
 		return err
 	}
@@ -195,12 +194,12 @@ func (p *collector) holder(tx store.Reader, f *Facts, o order) (err error) {
 }
 
 // contents fetches trees, resources and storage afresh, and resolves what the operator left open.
-func (p *collector) contents(ctx context.Context, f *Facts, o order) (*pb.ErrorDetail, error) {
-	if d, err := p.source(ctx, f, o); d != nil || err != nil || f.SourceTree == nil {
-		if d == nil && err == nil {
-			d = checkSource(f)
-		}
+func (p *collector) contents(ctx context.Context, f *Facts, o order) (d *pb.ErrorDetail, err error) {
+	if f.Resource, f.SourceTree, d, err = p.resource(ctx, &f.Source, o.request.ResourceID); d != nil || err != nil {
 		return d, err
+	}
+	if f.SourceTree == nil {
+		return checkSource(f), nil
 	}
 	if f.Mend != "" {
 		return p.toMend(ctx, f, o)
@@ -250,12 +249,6 @@ func (p *collector) requested(f *Facts, o order) (d *pb.ErrorDetail) {
 	return d
 }
 
-// source fetches the resource and its tree.
-func (p *collector) source(ctx context.Context, f *Facts, o order) (d *pb.ErrorDetail, err error) {
-	f.Resource, f.SourceTree, d, err = p.resource(ctx, &f.Source, o.request.ResourceID)
-	return d, err
-}
-
 // resource fetches the tree of a resource and then its summary; both are nil when the daemon does not have it. The tree
 // comes first: content without a torrent has no identity, and so no summary, until the daemon has read it.
 func (p *collector) resource(ctx context.Context, peer *Peer, id string) (*pb.ResourceSummary, *Tree, *pb.ErrorDetail, error) {
@@ -266,7 +259,7 @@ func (p *collector) resource(ctx context.Context, peer *Peer, id string) (*pb.Re
 	if d != nil || err != nil {
 		return nil, nil, d, err
 	}
-	res, d, err := p.ask(ctx, peer, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES, ResourceIds: []string{id}})
+	res, d, err := p.ask(ctx, peer, inventory.ResourcesQuery(id))
 	if d != nil || err != nil {
 		return nil, nil, d, err
 	}
@@ -320,11 +313,9 @@ func destination(f *Facts, asked *pb.Destination) (*pb.Destination, *pb.ErrorDet
 		d.ContentRootId, d.Category, d.Labels = f.Resource.GetContentRootId(), f.Resource.GetCategory(), f.Resource.GetLabels()
 	}
 	if asked != nil {
-		root := d.ContentRootId
+		root := cmp.Or(asked.GetContentRootId(), d.ContentRootId)
 		d = proto.CloneOf(asked)
-		if d.ContentRootId == "" {
-			d.ContentRootId = root
-		}
+		d.ContentRootId = root
 	}
 	if f.Operation == adopt && (d.ContentRootId != f.Resource.GetContentRootId() || d.RelativeDir != f.Resource.GetRelativeDir()) {
 		return d, failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "leave the destination out",

@@ -24,11 +24,8 @@ func (p *collector) target(ctx context.Context, f *Facts) (*pb.ErrorDetail, erro
 		}
 	}
 	found, d, err := p.seen(ctx, &f.Target, &pb.ResourceFilter{Identity: id}, inventory.Filter{Identity: id})
-	if d != nil || err != nil {
+	if d != nil || err != nil || len(found) == 0 {
 		return d, err
-	}
-	if len(found) == 0 {
-		return nil, nil
 	}
 	f.TargetResource = found[0].Summary
 	for _, r := range found[1:] {
@@ -36,17 +33,17 @@ func (p *collector) target(ctx context.Context, f *Facts) (*pb.ErrorDetail, erro
 			f.TargetResource = r.Summary
 		}
 	}
-	f.TargetTree, d, err = p.tree(ctx, &f.Target, f.TargetResource.GetResource().GetResourceId())
-	return gone(d, func() { f.TargetResource = nil }), err
+	f.TargetResource, f.TargetTree, d, err = p.withTree(ctx, &f.Target, f.TargetResource)
+	return d, err
 }
 
-// gone takes NOT_FOUND for proof that the resource has gone meanwhile.
-func gone(d *pb.ErrorDetail, fn func()) *pb.ErrorDetail {
-	if d.GetCode() != pb.ErrorCode_ERROR_CODE_NOT_FOUND {
-		return d
+// withTree fetches the tree of a listed resource. It takes NOT_FOUND for proof that the resource has gone meanwhile: both are nil then.
+func (p *collector) withTree(ctx context.Context, peer *Peer, s *pb.ResourceSummary) (*pb.ResourceSummary, *Tree, *pb.ErrorDetail, error) {
+	tree, d, err := p.tree(ctx, peer, s.GetResource().GetResourceId())
+	if d.GetCode() == pb.ErrorCode_ERROR_CODE_NOT_FOUND {
+		return nil, nil, nil, err
 	}
-	fn()
-	return nil
+	return s, tree, d, err
 }
 
 // occupant finds other content at the name that the job would build.
@@ -72,13 +69,11 @@ func (p *collector) occupant(ctx context.Context, f *Facts) (*pb.ErrorDetail, er
 		}
 		// A copy that its daemon had still to read was not found by its identity. The start of the job will find it so.
 		if f.atDestination(s) && archive.IdentityMatch(s.GetResource().GetIdentity(), f.SourceTree.Header.GetResource().GetIdentity()) {
-			f.TargetResource = s
-			f.TargetTree, d, err = p.tree(ctx, &f.Target, s.GetResource().GetResourceId())
-			return gone(d, func() { f.TargetResource = nil }), err
+			f.TargetResource, f.TargetTree, d, err = p.withTree(ctx, &f.Target, s)
+		} else {
+			f.Occupant, f.OccupantTree, d, err = p.withTree(ctx, &f.Target, s)
 		}
-		f.Occupant = s
-		f.OccupantTree, d, err = p.tree(ctx, &f.Target, s.GetResource().GetResourceId())
-		return gone(d, func() { f.Occupant = nil }), err
+		return d, err
 	}
 	return nil, nil
 }

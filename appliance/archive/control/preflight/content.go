@@ -94,26 +94,20 @@ func checkPaths(f *Facts) *pb.ErrorDetail {
 	const next = "leave the file out, or choose a target that can hold it"
 	mayConflict := !f.byDigest() || pathrule.Folds(f.profile()) // the names of a folder stand side by side already
 	var names []string
-	var broken *pb.ErrorDetail
 	padding := map[string]bool{} // it may share a name
-	f.built(func(s *File) bool {
+	for s := range f.built {
 		if err := f.checkName(s.Path, 0); err != nil {
-			broken = pathFailure(err, next)
-			return false
+			return pathFailure(err, next)
 		}
 		if s.Kind == kindPadding {
 			if padding[s.Path] {
-				return true
+				continue
 			}
 			padding[s.Path] = true
 		}
 		if mayConflict {
 			names = append(names, f.destinationPath(s.Path))
 		}
-		return true
-	})
-	if broken != nil {
-		return broken
 	}
 	if found := pathrule.Conflicts(names, f.profile()); len(found) > 0 {
 		return pathFailure(found[0], "leave one of them out, or choose a target that distinguishes them")
@@ -125,16 +119,13 @@ func checkSizes(f *Facts) *pb.ErrorDetail {
 	if d := checkEmptyFiles(f); d != nil {
 		return d
 	}
-	var broken *pb.ErrorDetail
-	f.built(func(s *File) bool {
+	for s := range f.built {
 		if err := pathrule.CheckTarget(f.destinationPath(s.Path), s.Logical, f.profile()); err != nil {
-			broken = pathFailure(err, "leave the file out, or choose a target that can hold it")
-			return false
+			return pathFailure(err, "leave the file out, or choose a target that can hold it")
 		}
-		return true
-	})
-	if broken != nil || f.Policies.GetSparsePolicy() != pb.SparsePolicy_SPARSE_POLICY_REQUIRE || f.profile().GetSupportsSparse() {
-		return broken
+	}
+	if f.Policies.GetSparsePolicy() != pb.SparsePolicy_SPARSE_POLICY_REQUIRE || f.profile().GetSupportsSparse() {
+		return nil
 	}
 	for index := range f.Requested.All() {
 		if s, ok := f.SourceTree.find(index); ok && s.Sparse {

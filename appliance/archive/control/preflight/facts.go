@@ -41,7 +41,6 @@ func (p *Peer) Has(capability string) bool {
 
 // RouteFacts are what checks look at of a route.
 type RouteFacts struct {
-	No      int64
 	Name    string
 	Message *pb.Route
 	Way     pb.RouteWay // in use; unset while the route is not ready

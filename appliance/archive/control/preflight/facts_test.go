@@ -65,7 +65,7 @@ func storageRoot(id string, kind pb.RootKind, free uint64, same ...string) *pb.S
 func good() *Facts {
 	f := &Facts{Operation: transfer,
 		Source: peer(1, seedbox, "seedbox", archive.CapHardlink), Target: peer(2, nas, "nas", archive.CapHardlink),
-		Route: &RouteFacts{No: 1, Name: "home", Ready: true, Message: &pb.Route{RouteId: uuid.NewString(), Kind: pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY,
+		Route: &RouteFacts{Name: "home", Ready: true, Message: &pb.Route{RouteId: uuid.NewString(), Kind: pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY,
 			SourceClientId: seedbox.String(), TargetClientId: nas.String(), Source: &pb.RouteEndpoint{RootId: "outbox"},
 			Target: &pb.RouteEndpoint{RootId: "receive"}}},
 		Resource: &pb.ResourceSummary{ContentRootId: "data", RelativeDir: "tv"}, SourceTree: aTree(seedbox, "r1", revision1),

@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/wire/valid"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
@@ -114,7 +115,7 @@ func (p *collector) groupAtTarget(ctx context.Context, f *Facts) (*pb.ErrorDetai
 	if len(ids) == 0 {
 		return nil, nil
 	}
-	res, d, err := p.ask(ctx, &f.Target, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES, ResourceIds: ids})
+	res, d, err := p.ask(ctx, &f.Target, inventory.ResourcesQuery(ids...))
 	if d != nil || err != nil {
 		return d, err
 	}

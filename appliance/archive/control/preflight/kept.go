@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	known "signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/kit/fault"
@@ -65,7 +66,7 @@ func (p *Preflight) stillAsRead(ctx context.Context, peer *Peer, resourceID stri
 	if tree.plain() {
 		return nil, nil
 	}
-	q := &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES, ResourceIds: []string{resourceID}}
+	q := inventory.ResourcesQuery(resourceID)
 	if _, d, err := (&collector{Preflight: p}).ask(ctx, peer, q); d != nil || err != nil {
 		return d, err
 	}

@@ -19,7 +19,7 @@ func (p *collector) tree(ctx context.Context, peer *Peer, resourceID string) (*T
 			return nil, nil, err
 		}
 	}
-	_, d, err := p.ask(ctx, peer, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE, ResourceIds: []string{resourceID}})
+	_, d, err := p.ask(ctx, peer, inventory.TreeQuery(resourceID))
 	if d != nil || err != nil {
 		return nil, d, err
 	}

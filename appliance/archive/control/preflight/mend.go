@@ -27,13 +27,13 @@ func (p *collector) reports(ctx context.Context, f *Facts) error {
 }
 
 // rottenAt refuses a copy with rotten files as the proof for a purge.
-func (p *Preflight) rottenAt(ctx context.Context, peer *Peer, resourceID string) (d *pb.ErrorDetail, err error) {
-	err = p.store.View(ctx, func(tx store.Reader) error {
-		r, err := known.Report(tx, peer.Ref.No, resourceID)
-		d = rotten(peer, r, "")
-		return err
-	})
-	return d, err
+func (p *Preflight) rottenAt(ctx context.Context, peer *Peer, resourceID string) (*pb.ErrorDetail, error) {
+	r, err := p.report(ctx, peer, resourceID)
+	return rotten(peer, r, ""), err
+}
+
+func (p *Preflight) report(ctx context.Context, peer *Peer, resourceID string) (*pb.CopyReport, error) {
+	return store.Get(ctx, p.store, func(tx store.Reader) (*pb.CopyReport, error) { return known.Report(tx, peer.Ref.No, resourceID) })
 }
 
 func rotten(p *Peer, r *pb.CopyReport, next string) *pb.ErrorDetail {
@@ -123,10 +123,7 @@ func (p *collector) toMend(ctx context.Context, f *Facts, o order) (d *pb.ErrorD
 	if f.TargetTree == nil {
 		return failure(pb.ErrorCode_ERROR_CODE_NOT_FOUND, "copy it again", fmt.Sprintf("daemon %s no longer has the copy", f.Target.Name)), nil
 	}
-	if err := p.store.View(ctx, func(tx store.Reader) (err error) {
-		f.TargetReport, err = known.Report(tx, f.Target.Ref.No, f.Mend)
-		return err
-	}); err != nil {
+	if f.TargetReport, err = p.report(ctx, &f.Target, f.Mend); err != nil {
 		return nil, err
 	}
 	if len(f.mends()) == 0 {

@@ -1,6 +1,7 @@
 package preflight
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path"
@@ -93,9 +94,7 @@ func (p *collector) findOtherClient(ctx context.Context, f *Facts) error {
 				return err
 			}
 		}
-		if f.unsearched == "" {
-			f.unsearched = unsearched
-		}
+		f.unsearched = cmp.Or(f.unsearched, unsearched)
 		f.judgeSuspects(peer, suspects, unsearched)
 	}
 	return nil

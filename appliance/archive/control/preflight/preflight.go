@@ -172,11 +172,10 @@ func (p *Preflight) known(tx store.Reader, o *order) error {
 		field string
 		id    uuid.UUID
 	}{{"source", o.request.Source}, {"target", o.request.Target}} {
-		if _, ok, err := selectPeer(tx, d.id, 0); err != nil || !ok {
-			if err == nil {
-				err = fault.New(fault.NotFound, "there is no daemon %s", d.id).At(d.field)
-			}
+		if _, ok, err := selectPeer(tx, d.id, 0); err != nil {
 			return err
+		} else if !ok {
+			return fault.New(fault.NotFound, "there is no daemon %s", d.id).At(d.field)
 		}
 	}
 	switch o.request.Operation {

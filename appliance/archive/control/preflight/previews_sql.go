@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/archive/jobsql"
+	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/term"
 	"signalbox/store"
 )
@@ -110,28 +111,23 @@ func scanPreview(row *store.Row) (p Preview, err error) {
 	return p, err
 }
 
-func queryPreviews(tx store.Reader, where string, args ...any) ([]Preview, error) {
-	return store.All(tx, scanPreview, previewSelect+where, args...)
-}
-
-func firstPreview(list []Preview, err error) (Preview, bool, error) {
-	if err != nil || len(list) == 0 {
-		return Preview{}, false, err
-	}
-	return list[0], true, nil
-}
-
 // PreviewByNo finds a preview by its number.
 func PreviewByNo(tx store.Reader, no int64) (Preview, bool, error) {
-	return firstPreview(queryPreviews(tx, `preview_no = ?`, no))
+	p, err := scanPreview(tx.QueryRow(previewSelect+`preview_no = ?`, no))
+	ok, err := store.Found(err)
+	return p, ok, err
 }
 
-func previewByID(tx store.Reader, id uuid.UUID) (Preview, bool, error) {
-	return firstPreview(queryPreviews(tx, `id = ?`, id))
+func previewByID(tx store.Reader, id uuid.UUID) (Preview, error) {
+	p, err := scanPreview(tx.QueryRow(previewSelect+`id = ?`, id))
+	if fault.Is(err, fault.NotFound) {
+		return Preview{}, fault.New(fault.NotFound, "there is no preview %s", id)
+	}
+	return p, err
 }
 
 func previewsRunning(tx store.Reader) ([]Preview, error) {
-	return queryPreviews(tx, `state = 'running' ORDER BY preview_no`)
+	return store.All(tx, scanPreview, previewSelect+`state = 'running' ORDER BY preview_no`)
 }
 
 // PreviewFiles returns up to limit planned files after the index; with changes, only those that have one of them.

@@ -31,15 +31,7 @@ func (p *Preflight) Wait(ctx context.Context, id uuid.UUID) (Preview, error) {
 
 // Show reads a preview; NotFound without it.
 func (p *Preflight) Show(ctx context.Context, id uuid.UUID) (Preview, error) {
-	var v Preview
-	err := p.store.View(ctx, func(tx store.Reader) (err error) {
-		ok := false
-		if v, ok, err = previewByID(tx, id); err == nil && !ok {
-			err = fault.New(fault.NotFound, "there is no preview %s", id)
-		}
-		return err
-	})
-	return v, err
+	return store.Get(ctx, p.store, func(tx store.Reader) (Preview, error) { return previewByID(tx, id) })
 }
 
 // Files reads a page of a preview's plan, the files after the index; -1 for the first page. With changes, it reads
@@ -47,10 +39,7 @@ func (p *Preflight) Show(ctx context.Context, id uuid.UUID) (Preview, error) {
 func (p *Preflight) Files(ctx context.Context, id uuid.UUID, after int64, limit int, changes ...Change) ([]PlannedFile, error) {
 	var out []PlannedFile
 	err := p.store.View(ctx, func(tx store.Reader) error {
-		v, ok, err := previewByID(tx, id)
-		if err == nil && !ok {
-			err = fault.New(fault.NotFound, "there is no preview %s", id)
-		}
+		v, err := previewByID(tx, id)
 		if err != nil {
 			return err
 		}

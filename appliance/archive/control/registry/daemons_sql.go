@@ -26,11 +26,7 @@ func scanDaemon(row *store.Row) (d Daemon, err error) {
 
 // DaemonByID finds a daemon, even a forgotten one; NotFound when there is none.
 func DaemonByID(tx store.Reader, id uuid.UUID) (Daemon, error) {
-	return oneDaemon(tx, `id = ?`, id)
-}
-
-func oneDaemon(tx store.Reader, condition string, arg any) (Daemon, error) {
-	d, err := scanDaemon(tx.QueryRow(`SELECT daemon_no, `+daemonFields+` FROM daemons WHERE `+condition, arg))
+	d, err := scanDaemon(tx.QueryRow(`SELECT daemon_no, `+daemonFields+` FROM daemons WHERE id = ?`, id))
 	if err != nil {
 		return d, err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/kit/wake"
@@ -165,22 +166,15 @@ func (r *Registry) tick(ctx context.Context) (next time.Time) {
 	return r.nextTime()
 }
 
-func (r *Registry) nextTime() (next time.Time) {
-	consider := func(t time.Time) {
-		if next.IsZero() || t.Before(next) {
-			next = t
-		}
-	}
+func (r *Registry) nextTime() time.Time {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	next := r.flushAt
 	for _, m := range r.live {
-		consider(m.due)
+		next = clock.Sooner(next, m.due)
 	}
 	for _, p := range r.stable {
-		consider(p.until)
-	}
-	if !r.flushAt.IsZero() {
-		consider(r.flushAt)
+		next = clock.Sooner(next, p.until)
 	}
 	return next
 }

@@ -29,14 +29,14 @@ type Liveness struct {
 }
 
 func (l *Liveness) setDefaults() {
-	l.HeartbeatInterval = cmp.Or(l.HeartbeatInterval, 15*time.Second)
+	l.HeartbeatInterval = cmp.Or(l.HeartbeatInterval, archive.HeartbeatInterval)
 	l.OfflineThreshold = cmp.Or(l.OfflineThreshold, 45*time.Second)
-	l.StableReset = cmp.Or(l.StableReset, 60*time.Second)
-	l.ReconnectInitial = cmp.Or(l.ReconnectInitial, time.Second)
-	l.ReconnectCap = cmp.Or(l.ReconnectCap, 60*time.Second)
-	l.CommandRetry = cmp.Or(l.CommandRetry, 15*time.Second)
-	l.CommandAttempts = cmp.Or(l.CommandAttempts, 3)
-	l.RegistrationDeadline = cmp.Or(l.RegistrationDeadline, 10*time.Second)
+	l.StableReset = cmp.Or(l.StableReset, archive.StableReset)
+	l.ReconnectInitial = cmp.Or(l.ReconnectInitial, archive.ReconnectInitial)
+	l.ReconnectCap = cmp.Or(l.ReconnectCap, archive.ReconnectCap)
+	l.CommandRetry = cmp.Or(l.CommandRetry, archive.CommandRetry)
+	l.CommandAttempts = cmp.Or(l.CommandAttempts, archive.CommandAttempts)
+	l.RegistrationDeadline = cmp.Or(l.RegistrationDeadline, archive.RegistrationDeadline)
 }
 
 // Digest is the SHA-256 of a token: the only form in which tokens are kept.

@@ -11,5 +11,5 @@
 // The daemons of a route with ways tell their keys and addresses in their probes. Control writes them into the route and
 // has both sides probe again, until each has what the other told (archive 6.7).
 //
-// A kind of route is one entry of the table kinds: its capability, its endpoints and what its probes must show.
+// A kind of route is one entry of the table kinds: its endpoints and what its probes must show.
 package route

@@ -1,6 +1,7 @@
 package route
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -51,7 +52,7 @@ func Judge(f Facts) Verdict {
 		return v
 	}
 	if f.Broken {
-		v.worse(pb.RouteState_ROUTE_STATE_FAILED, f.Error, "%s; create the route again", orText(f.Error, "the histories of the route disagree"))
+		v.worse(pb.RouteState_ROUTE_STATE_FAILED, f.Error, "%s; create the route again", cmp.Or(f.Error.GetMessage(), "the histories of the route disagree"))
 	}
 	v.side(f.Source, source)
 	if t := f.Target.Side; archive.Ways(f.Kind) != nil && !f.Source.Online && f.Target.Online && t != nil && t.findsNoWay() {
@@ -121,19 +122,12 @@ func (v *Verdict) side(f SideFacts, role pb.ParticipantRole) {
 	case !fresh:
 		v.worse(pb.RouteState_ROUTE_STATE_PROBING, nil, "%s has not reported on the latest probe yet", who)
 	case s.State == pb.RouteState_ROUTE_STATE_FAILED, s.State == pb.RouteState_ROUTE_STATE_DEGRADED:
-		v.worse(s.State, s.Error, "%s reports %s: %s", who, stateName(s.State), orText(s.Error, "no reason given"))
+		v.worse(s.State, s.Error, "%s reports %s: %s", who, stateName(s.State), cmp.Or(s.Error.GetMessage(), "no reason given"))
 	case s.State == pb.RouteState_ROUTE_STATE_REMOVING, s.State == pb.RouteState_ROUTE_STATE_REMOVED:
 		v.worse(pb.RouteState_ROUTE_STATE_FAILED, nil, "%s has removed its side", who)
 	case s.State != pb.RouteState_ROUTE_STATE_READY:
 		v.worse(pb.RouteState_ROUTE_STATE_PROBING, nil, "%s is still %s", who, stateName(s.State))
 	}
-}
-
-func orText(e *pb.ErrorDetail, text string) string {
-	if e.GetMessage() != "" {
-		return e.GetMessage()
-	}
-	return text
 }
 
 func roleName(r pb.ParticipantRole) string {

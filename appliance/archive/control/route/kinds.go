@@ -1,16 +1,14 @@
 package route
 
 import (
+	"cmp"
 	"fmt"
 
-	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 )
 
 // kind is what is particular to one kind of route. Offering another one is another entry of kinds.
 type kind struct {
-	// capability that both daemons must announce.
-	capability string
 	// endpoints makes both ends from what an operator asked.
 	endpoints func(n New, sourceRoot, targetRoot string) (source, target *pb.RouteEndpoint, err error)
 	// cross is condition 4 of archive 6.3: it looks at both probes and says what is wrong, or nothing. Both sides
@@ -19,20 +17,17 @@ type kind struct {
 }
 
 var kinds = map[pb.RouteKind]kind{
-	pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY: {capability: "route.shared_directory", endpoints: sharedEndpoints, cross: sharedCross},
-	pb.RouteKind_ROUTE_KIND_DIRECT:           {capability: archive.CapRouteDirect, endpoints: peerEndpoints, cross: waysCross},
-	pb.RouteKind_ROUTE_KIND_RELAYED:          {capability: archive.CapRouteRelayed, endpoints: peerEndpoints, cross: waysCross},
-	pb.RouteKind_ROUTE_KIND_AUTOMATIC:        {capability: archive.CapRouteAutomatic, endpoints: peerEndpoints, cross: waysCross},
-	pb.RouteKind_ROUTE_KIND_RSYNC_SSH:        {capability: archive.CapRouteRsyncSSH, endpoints: rsyncEndpoints, cross: sharedCross},
+	pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY: {endpoints: sharedEndpoints, cross: sharedCross},
+	pb.RouteKind_ROUTE_KIND_DIRECT:           {endpoints: peerEndpoints, cross: waysCross},
+	pb.RouteKind_ROUTE_KIND_RELAYED:          {endpoints: peerEndpoints, cross: waysCross},
+	pb.RouteKind_ROUTE_KIND_AUTOMATIC:        {endpoints: peerEndpoints, cross: waysCross},
+	pb.RouteKind_ROUTE_KIND_RSYNC_SSH:        {endpoints: rsyncEndpoints, cross: sharedCross},
 }
 
 // sharedEndpoints marks both ends with the name under which the target finds the source's outbox: the ID of the outbox
 // root, which the owner file in it holds (archive 7.1), unless the operator names another.
 func sharedEndpoints(n New, sourceRoot, targetRoot string) (*pb.RouteEndpoint, *pb.RouteEndpoint, error) {
-	marker := n.SharedMarker
-	if marker == "" {
-		marker = sourceRoot
-	}
+	marker := cmp.Or(n.SharedMarker, sourceRoot)
 	end := func(root string) *pb.RouteEndpoint {
 		return &pb.RouteEndpoint{RootId: root, Endpoint: &pb.RouteEndpoint_Shared{Shared: &pb.SharedEndpoint{SharedMarker: marker}}}
 	}

@@ -42,12 +42,8 @@ func (r *Routes) List(ctx context.Context, removed bool) (out []View, err error)
 }
 
 // Show reads one route, by its ID or its name, with the newest updates of both sides; NotFound without it.
-func (r *Routes) Show(ctx context.Context, name string) (View, []Update, error) {
-	var (
-		v       View
-		updates []Update
-	)
-	err := r.store.View(ctx, func(tx store.Reader) error {
+func (r *Routes) Show(ctx context.Context, name string) (v View, updates []Update, err error) {
+	err = r.store.View(ctx, func(tx store.Reader) error {
 		row, ok, err := routeByName(tx, name)
 		if id, parseErr := uuid.Parse(name); err == nil && !ok && parseErr == nil {
 			row, ok, err = ByID(tx, id)

@@ -1,6 +1,7 @@
 package route
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -51,10 +52,7 @@ func (r *Routes) Set(ctx context.Context, id uuid.UUID, c Change) error {
 		if row.Broken || !row.RemovedAt.IsZero() {
 			return fault.New(fault.Conflict, "route %s is broken or removed; create it again", row.Name)
 		}
-		o := row.Message.GetOptions()
-		if o == nil {
-			o = &pb.RouteOptions{}
-		}
+		o := cmp.Or(row.Message.GetOptions(), &pb.RouteOptions{})
 		if c.Bandwidth != nil {
 			o.BandwidthBytesPerSecond = *c.Bandwidth
 		}
@@ -83,7 +81,7 @@ func (r *Routes) Carries(tx store.Reader, routeNo int64) (h hours.Hours, noWay s
 	}
 	v, err := view(tx, row)
 	if len(v.Ways()) > 0 && archive.WayInUse(v.targetProbe()) == pb.RouteWay_ROUTE_WAY_UNSPECIFIED {
-		noWay = orText(v.TargetSide.Error, "no transport works")
+		noWay = cmp.Or(v.TargetSide.Error.GetMessage(), "no transport works")
 	}
 	return v.Hours(), noWay, err
 }

@@ -81,12 +81,11 @@ func (r *Routes) Create(ctx context.Context, n New) (uuid.UUID, error) {
 	id := uuid.New()
 	n.Kind = n.kind()
 	err := r.store.Update(ctx, "create route", func(tx *store.Tx) error {
-		k := kinds[n.Kind]
-		s, err := daemonFor(tx, "source", n.Source, pb.ClientRole_CLIENT_ROLE_TARGET, k)
+		s, err := daemonFor(tx, "source", n.Source, pb.ClientRole_CLIENT_ROLE_TARGET, n.Kind)
 		if err != nil {
 			return err
 		}
-		t, err := daemonFor(tx, "target", n.Target, pb.ClientRole_CLIENT_ROLE_SOURCE, k)
+		t, err := daemonFor(tx, "target", n.Target, pb.ClientRole_CLIENT_ROLE_SOURCE, n.Kind)
 		if err != nil {
 			return err
 		}
@@ -100,14 +99,13 @@ func (r *Routes) Create(ctx context.Context, n New) (uuid.UUID, error) {
 		}
 		m := &pb.Route{RouteId: id.String(), Kind: n.Kind, SourceClientId: n.Source.String(), TargetClientId: n.Target.String(),
 			Options: n.Options, DisplayName: n.Name, Ways: waysFor(n)}
-		if m.Source, m.Target, err = k.endpoints(n, sourceRoot, targetRoot); err != nil {
+		if m.Source, m.Target, err = kinds[n.Kind].endpoints(n, sourceRoot, targetRoot); err != nil {
 			return err
 		}
-		if _, taken, err := routeByName(tx, n.Name); err != nil || taken {
-			if taken {
-				return fault.New(fault.Conflict, "a route named %q exists", n.Name)
-			}
+		if _, taken, err := routeByName(tx, n.Name); err != nil {
 			return err
+		} else if taken {
+			return fault.New(fault.Conflict, "a route named %q exists", n.Name)
 		}
 		if err := audit.RecordAct(ctx, tx, id.String()); err != nil {
 			return err
@@ -153,7 +151,7 @@ func validNew(n New) error {
 }
 
 // daemonFor reads a daemon and checks that it can hold the side; wrong is the role that rules it out.
-func daemonFor(tx *store.Tx, field string, id uuid.UUID, wrong pb.ClientRole, k kind) (Daemon, error) {
+func daemonFor(tx *store.Tx, field string, id uuid.UUID, wrong pb.ClientRole, k pb.RouteKind) (Daemon, error) {
 	stored, err := registry.DaemonByID(tx, id)
 	d := Daemon{Ref: stored.Ref(), Name: stored.Name, Online: stored.Online}
 	switch {
@@ -164,7 +162,7 @@ func daemonFor(tx *store.Tx, field string, id uuid.UUID, wrong pb.ClientRole, k 
 	case stored.Role == wrong:
 		return d, fault.Field(field, "daemon %s has the role %s only; %s", d.Name, strings.TrimPrefix(stored.Role.String(), "CLIENT_ROLE_"), archive.BothRoles)
 	}
-	for _, c := range []string{"route.provisioning", k.capability} {
+	for _, c := range []string{archive.CapRouteProvisioning, archive.RouteCapability(k)} {
 		if !slices.Contains(stored.Capabilities, c) {
 			return d, fault.New(fault.Conflict, "daemon %s does not offer %s (UNSUPPORTED)", d.Name, c).At(field)
 		}
@@ -241,7 +239,7 @@ func (r *Routes) Test(ctx context.Context, id uuid.UUID) error {
 			return err
 		}
 		if row.Broken {
-			return fault.New(fault.Conflict, "route %s is broken: %s; remove it and create it again", row.Name, orText(row.Error, "its histories disagree"))
+			return fault.New(fault.Conflict, "route %s is broken: %s; remove it and create it again", row.Name, cmp.Or(row.Error.GetMessage(), "its histories disagree"))
 		}
 		if !row.RemovedAt.IsZero() {
 			return fault.New(fault.Conflict, "route %s is removed", row.Name)
