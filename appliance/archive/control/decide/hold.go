@@ -45,9 +45,12 @@ func (c *change) manual(code pb.ErrorCode) {
 }
 
 // holdAll sends HOLD to every participant that has the job and is not itself MANUAL.
-func (c *change) holdAll() {
+func (c *change) holdAll() { c.holdAllBut(0) }
+
+// holdAllBut is holdAll without one participant; no participant has the role 0.
+func (c *change) holdAllBut(spared pb.ParticipantRole) {
 	for _, role := range c.job.roles() {
-		if p := c.job.Party(role); c.job.has(p) && p.State != manual && !terminalEnd(p) && c.job.pendingReconcile(role) == nil {
+		if p := c.job.Party(role); role != spared && c.job.has(p) && p.State != manual && !terminalEnd(p) && c.job.pendingReconcile(role) == nil {
 			c.holdOne(p)
 		}
 	}
@@ -77,11 +80,7 @@ func (d *decision) holdAll() {
 		d.change.holdAll()
 		return
 	}
-	for _, role := range d.job.roles() {
-		if p := d.job.Party(role); role != d.p.Role && d.job.has(p) && p.State != manual && !terminalEnd(p) && d.job.pendingReconcile(role) == nil {
-			d.holdOne(p)
-		}
-	}
+	d.holdAllBut(d.p.Role)
 }
 
 // wait moves the job to WAITING and keeps the state it comes from; STALLED counts as RUNNING.

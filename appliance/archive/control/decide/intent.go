@@ -50,9 +50,12 @@ func (c *change) cancelJob() error {
 }
 
 // PENDING, PREFLIGHT | operator cancels | CANCELLED | release reservation
-func (c *change) cancelUnassigned() {
+func (c *change) cancelUnassigned() { c.endUnassigned(cancelled, codeCancelled) }
+
+// endUnassigned ends a job that no daemon has, so there is nobody to wait for.
+func (c *change) endUnassigned(state pb.JobState, code pb.ErrorCode) {
 	j := &c.job
-	j.State, j.Code = cancelled, codeCancelled
+	j.State, j.Code = state, code
 	for _, role := range j.roles() {
 		j.Party(role).Closed = true
 	}

@@ -251,11 +251,7 @@ func (c *change) checksFailed(e ChecksFailed) error {
 		return c.refuse("failed by its checks")
 	}
 	if e.Wait == 0 { // PREFLIGHT | permanent failure | FAILED | release reservation
-		j.State, j.Code = failed, e.Code
-		for _, role := range j.roles() {
-			j.Party(role).Closed = true
-		}
-		c.do(Release{})
+		c.endUnassigned(failed, e.Code)
 		return nil
 	}
 	// PREFLIGHT | transient failure | WAITING | reason, next try
