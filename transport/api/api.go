@@ -84,8 +84,7 @@ func New(s Services, o Options) *API {
 	if o.Clock == nil {
 		o.Clock = clock.System()
 	}
-	l := newLane()
-	a := &API{Services: s.inLane(l), lane: l, opts: o, epoch: o.Epoch[:min(len(o.Epoch), shape.EpochLen)], streams: newPlaces(o.MaxStreams)}
+	a := &API{Services: s, lane: newLane(), opts: o, epoch: o.Epoch[:min(len(o.Epoch), shape.EpochLen)], streams: newPlaces(o.MaxStreams)}
 	a.openAPI = a.describeOnce()
 	a.client = Client{table: sync.OnceValue(a.clientTable), proposals: s.Proposals, api: a}
 	return a

@@ -77,14 +77,6 @@ type ArchivePreviews interface {
 	Files(ctx context.Context, id uuid.UUID, after int64, limit int, changes ...preflight.Change) ([]preflight.PlannedFile, error)
 }
 
-var (
-	_ ArchiveDaemons   = (*registry.Registry)(nil)
-	_ ArchiveInventory = (*inventory.Inventory)(nil)
-	_ ArchiveRoutes    = (*ways.Routes)(nil)
-	_ ArchiveJobs      = (*job.Engine)(nil)
-	_ ArchivePreviews  = (*preflight.Preflight)(nil)
-)
-
 // Archive are the services of the archive plane; all nil where the plane is turned off.
 type Archive struct {
 	Daemons   ArchiveDaemons

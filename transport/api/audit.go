@@ -51,7 +51,9 @@ func (a *API) listAudit(c *call, query deferred[shape.AuditQuery]) (out paged[sh
 			if p.Inclusive && before > 0 {
 				before++
 			}
-			records, err := a.Audit.List(c.Context(), f, before, p.Limit)
+			records, err := search(c.Context(), a.lane, func() ([]audit.Record, error) {
+				return a.Audit.List(c.Context(), f, before, p.Limit)
+			})
 			if err == nil {
 				names, err = a.Access.Names(c.Context(), each(records, func(r *audit.Record) string { return optional.Value(r.UserID) })...)
 			}

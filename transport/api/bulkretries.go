@@ -82,7 +82,9 @@ func (a *API) startBulkRetry(c *call, body deferred[shape.NewBulkRetry]) (out wr
 	var started bulkretry.Started
 	if err == nil {
 		req.ProjectNo, req.ProjectID = c.project.No, c.project.ID
-		started, err = a.BulkRetries.Start(c.Context(), c.who, req)
+		started, err = search(c.Context(), a.lane, func() (bulkretry.Started, error) {
+			return a.BulkRetries.Start(c.Context(), c.who, req)
+		})
 	}
 	if req.DryRun {
 		c.status = http.StatusOK
@@ -182,7 +184,9 @@ func (a *API) bulkRetryTasks(c *call, q shape.BulkTasksQuery) (out paged[shape.B
 				after = int(max(0, min(p.After.At.UnixMicro(), bulkretry.MaxTasks)))
 			}
 			f := bulkretry.TaskFilter{Status: bulkretry.TaskStatus(q.Status), Outcome: retry.Outcome(q.Outcome)}
-			return a.BulkRetries.Tasks(c.Context(), c.project.No, id, f, after, p.Limit)
+			return search(c.Context(), a.lane, func() ([]bulkretry.TaskRow, error) {
+				return a.BulkRetries.Tasks(c.Context(), c.project.No, id, f, after, p.Limit)
+			})
 		},
 		show: showBulkTask,
 		place: func(t *bulkretry.TaskRow) agent.Cursor {

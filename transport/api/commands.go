@@ -12,7 +12,7 @@ func commandRoutes() []route {
 	const base = "/projects/{slug}/commands"
 	const one = base + "/{id:uuid}"
 	return section{title: "Commands", resource: "commands", readers: access.Viewer, writers: access.Operator}.of(
-		route{at: "GET " + base, id: "listCommands", op: withQuery[deferred[shape.CommandsQuery], paged[shape.Command]]((*API).listCommands),
+		route{at: "GET " + base, id: "listCommands", op: withQuery[shape.CommandsQuery, paged[shape.Command]]((*API).listCommands),
 			about: "List commands, newest first."},
 		route{at: "GET " + base + "/stream", id: "streamCommands", op: withQuery[shape.CommandStreamQuery, written[none]]((*API).streamCommands),
 			forms: []content{asStream(shape.TransitionRecord{}, shape.GapRecord{})}, about: "Stream the transitions of commands."},
@@ -41,19 +41,13 @@ func showCommand(c *command.Command) shape.Command {
 		Warning: c.Warning(), Skipped: showSkipped(c.Skipped), Unconfirmed: c.Unconfirmed()}
 }
 
-func (a *API) listCommands(c *call, query deferred[shape.CommandsQuery]) (out paged[shape.Command], err error) {
-	q, err := query.get()
-	if err != nil {
-		return out, err
-	}
+func (a *API) listCommands(c *call, q shape.CommandsQuery) (paged[shape.Command], error) {
 	f := command.Filter{Status: command.Status(q.Status), AgentID: q.AgentID.ID(), Action: q.Action, Since: q.Since.Time()}
 	return lister[command.Command, shape.Command]{
-		search: func(p agent.Page) (agent.Stretch[command.Command], error) {
-			return a.Commands.List(c.Context(), c.project.No, f, p)
-		},
-		show:  showCommand,
-		place: func(c *command.Command) agent.Cursor { return agent.Cursor{At: c.IssuedAt, ID: c.ID} },
-		fixed: true,
+		search: inLane(a, c, a.Commands.List, f),
+		show:   showCommand,
+		place:  func(c *command.Command) agent.Cursor { return agent.Cursor{At: c.IssuedAt, ID: c.ID} },
+		fixed:  true,
 	}.serve(a, c, q)
 }
 

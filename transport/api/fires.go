@@ -6,7 +6,6 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/access"
-	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
@@ -66,7 +65,7 @@ func (c *call) showFire(f *fire.Fire) shape.Fire {
 func (a *API) listFires(c *call, q shape.FiresQuery) (paged[shape.Fire], error) {
 	f := fire.Filter{Status: fire.Status(q.Status), ScheduleID: q.ScheduleID.ID(), Since: q.Since.Time()}
 	return lister[fire.Fire, shape.Fire]{
-		read:  func(p agent.Page) ([]fire.Fire, error) { return a.Fires.List(c.Context(), c.project.No, f, p) },
+		read:  inLane(a, c, a.Fires.List, f),
 		show:  c.showFire,
 		place: (*fire.Fire).Place,
 		fixed: true,
@@ -91,7 +90,11 @@ func (a *API) scheduleFires(c *call, q shape.ScheduleFiresQuery) ([]shape.Fire, 
 }
 
 func (a *API) scheduleRuns(c *call, q shape.RecentFiresQuery) ([]shape.Fire, error) {
-	fires, more, err := a.Fires.Runs(c.Context(), c.project.No, cmp.Or(q.Limit, runsShown))
+	var more bool
+	fires, err := search(c.Context(), a.lane, func() (fires []fire.Fire, err error) {
+		fires, more, err = a.Fires.Runs(c.Context(), c.project.No, cmp.Or(q.Limit, runsShown))
+		return fires, err
+	})
 	if more {
 		c.markTruncated()
 	}

@@ -2,6 +2,8 @@ package api
 
 import (
 	"context"
+	"net/http"
+	"net/http/httptest"
 	"testing"
 
 	"github.com/google/uuid"
@@ -10,6 +12,7 @@ import (
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/task/records"
 	"signalbox/appliance/kit/fault"
+	"signalbox/transport/api/shape"
 )
 
 // slowRecords answers searches only when it is told to.
@@ -31,10 +34,15 @@ func (s *slowRecords) GetWorker(context.Context, int64, uuid.UUID) (task.Worker,
 
 func TestOneSearchAtATime(t *testing.T) {
 	slow := &slowRecords{begun: make(chan struct{}), end: make(chan struct{})}
-	inLane := Services{Records: slow}.inLane(newLane()).Records
+	a := New(Services{Records: slow}, Options{})
+	request := func(ctx context.Context) *call {
+		r := httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil)
+		r.SetPathValue("id", uuid.NewString())
+		return &call{Request: r, w: httptest.NewRecorder(), status: http.StatusOK}
+	}
 	done := make(chan error)
 	list := func(ctx context.Context) {
-		_, err := inLane.ListEvents(ctx, 1, records.EventFilter{}, agent.Page{})
+		_, err := a.listEvents(request(ctx), shape.EventsQuery{})
 		done <- err
 	}
 	go list(t.Context())
@@ -46,7 +54,7 @@ func TestOneSearchAtATime(t *testing.T) {
 	if err := <-done; !fault.Is(err, fault.Canceled) {
 		t.Errorf("gave up waiting: %v", err)
 	}
-	if _, err := inLane.GetWorker(t.Context(), 1, uuid.Nil); err != nil { // by its id: no search
+	if _, err := a.getWorker(request(t.Context())); err != nil { // by its id: no search
 		t.Error(err)
 	}
 

@@ -8,7 +8,6 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/access"
-	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/task/records"
@@ -21,7 +20,7 @@ func recordRoutes() []route {
 	const oneTask = base + "/tasks/{engine}/{task_id}"
 	return section{title: "Tasks", resource: "tasks", readers: access.Viewer, writers: access.Operator}.of(
 		route{at: "GET " + base + "/events", id: "listEvents", resource: "events",
-			op: withQuery[deferred[shape.EventsQuery], paged[shape.Event]]((*API).listEvents), about: "List events, newest first."},
+			op: withQuery[shape.EventsQuery, paged[shape.Event]]((*API).listEvents), about: "List events, newest first."},
 		route{at: "GET " + base + "/events/stream", id: "streamEvents", resource: "events",
 			op:    withQuery[shape.EventStreamQuery, written[none]]((*API).streamEvents),
 			forms: []content{asStream(shape.EventRecord{}, shape.GapRecord{})}, about: "Stream events in the order they were stored."},
@@ -76,16 +75,10 @@ func eventFilter(q shape.EventFilter) records.EventFilter {
 	return records.EventFilter{Engine: q.Engine, TaskID: q.TaskID, Kind: q.Kind, AgentID: q.AgentID.ID(), Since: q.Since.Time()}
 }
 
-func (a *API) listEvents(c *call, query deferred[shape.EventsQuery]) (out paged[shape.Event], err error) {
-	q, err := query.get()
-	if err != nil {
-		return out, err
-	}
+func (a *API) listEvents(c *call, q shape.EventsQuery) (paged[shape.Event], error) {
 	return lister[task.Event, shape.Event]{
-		search: func(p agent.Page) (agent.Stretch[task.Event], error) {
-			return a.Records.ListEvents(c.Context(), c.project.No, eventFilter(q.EventFilter), p)
-		},
-		show: showEvent, place: records.EventCursor, fixed: true,
+		search: inLane(a, c, a.Records.ListEvents, eventFilter(q.EventFilter)),
+		show:   showEvent, place: records.EventCursor, fixed: true,
 	}.serve(a, c, q)
 }
 
@@ -117,7 +110,9 @@ func showNode(n *records.Node) shape.TaskNode {
 }
 
 func (a *API) taskTree(c *call) (shape.TaskTree, error) {
-	t, err := a.Records.TaskTree(c.Context(), c.project.No, c.PathValue("engine"), c.PathValue("task_id"))
+	t, err := search(c.Context(), a.lane, func() (records.Tree, error) {
+		return a.Records.TaskTree(c.Context(), c.project.No, c.PathValue("engine"), c.PathValue("task_id"))
+	})
 	return shape.TaskTree{RootTaskID: t.RootTaskID, NodeCount: len(t.Nodes), Truncated: t.Truncated, Nodes: each(t.Nodes, showNode)}, err
 }
 
@@ -151,7 +146,12 @@ func (a *API) bulkDelete(c *call, body deferred[shape.DeleteTasks]) (out shape.D
 	if err := checks.err(); err != nil {
 		return out, err
 	}
-	out.DeletedCount, err = a.Records.BulkDeleteTasks(c.Context(), c.project.No, d)
+	remove := func() (int, error) { return a.Records.BulkDeleteTasks(c.Context(), c.project.No, d) }
+	if len(d.IDs) > 0 { // nothing to search for
+		out.DeletedCount, err = remove()
+	} else {
+		out.DeletedCount, err = search(c.Context(), a.lane, remove)
+	}
 	return out, err
 }
 

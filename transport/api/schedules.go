@@ -156,7 +156,9 @@ func (a *API) listSchedules(c *call, q shape.SchedulesQuery) (shape.Page[shape.S
 	f := schedule.Filter{Engine: q.Engine, Scheduler: q.Scheduler, Source: q.Source, Enabled: q.Enabled}
 	page := schedule.Page{Limit: a.pageOf(q.PageQuery).Limit}
 	page.AfterName, page.AfterID = decodeScheduleCursor(q.Cursor)
-	rows, err := a.Schedules.List(c.Context(), c.project.No, f, page)
+	rows, err := search(c.Context(), a.lane, func() ([]schedule.Shown, error) {
+		return a.Schedules.List(c.Context(), c.project.No, f, page)
+	})
 	out := shape.Page[shape.Schedule]{Items: each(rows, showSchedule)}
 	if len(rows) == page.Limit {
 		out.NextCursor = new(encodeScheduleCursor(&rows[len(rows)-1]))

@@ -35,33 +35,6 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-// Commands issues, ends and explains commands; *command.Commands is one.
-type Commands interface {
-	Issue(ctx context.Context, who access.Principal, r command.IssueRequest) (command.Issued, error)
-	Cancel(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID) (command.Command, error)
-	Get(ctx context.Context, projectNo int64, id uuid.UUID) (command.Command, error)
-	List(ctx context.Context, projectNo int64, f command.Filter, page agent.Page) (agent.Stretch[command.Command], error)
-	Resolve(ctx context.Context, projectNo int64, prefix string) ([]uuid.UUID, error)
-	Deliveries(ctx context.Context, projectNo int64, id uuid.UUID) ([]command.Delivery, error)
-	Timeline(ctx context.Context, projectNo int64, id uuid.UUID) (ts []command.Transition, more bool, err error)
-	Explain(ctx context.Context, projectNo int64, id uuid.UUID) (command.Explanation, error)
-	ListDeadLetters(ctx context.Context, who access.Principal, r command.DeadLetterRequest) (command.DeadLetters, error)
-	Head(ctx context.Context, projectNo int64) (command.StreamBounds, error)
-	StreamSince(ctx context.Context, projectNo, after int64, f command.StreamFilter, limit int) (command.StreamPage, error)
-	Counts(ctx context.Context) (command.Counts, error)
-	MisplacedNotes(ctx context.Context, projectNo int64, agentID uuid.UUID) ([]string, error)
-}
-
-// BulkRetries retries many tasks; *bulkretry.Service is one.
-type BulkRetries interface {
-	Start(ctx context.Context, who access.Principal, r bulkretry.Request) (bulkretry.Started, error)
-	Get(ctx context.Context, projectNo int64, id uuid.UUID) (bulkretry.BulkRetry, error)
-	List(ctx context.Context, projectNo int64, open bool, page agent.Page) ([]bulkretry.BulkRetry, error)
-	Tasks(ctx context.Context, projectNo int64, id uuid.UUID, f bulkretry.TaskFilter, after, limit int) ([]bulkretry.TaskRow, error)
-	SetPaused(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID, paused bool) (bulkretry.BulkRetry, error)
-	Cancel(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID) (bulkretry.BulkRetry, error)
-}
-
 // Records reads and deletes what agents reported; *records.Service is one.
 type Records interface {
 	RetentionDays() int
@@ -87,45 +60,6 @@ type Records interface {
 	GetWorker(ctx context.Context, projectNo int64, id uuid.UUID) (task.Worker, error)
 	ListQueues(ctx context.Context, projectNo int64, q records.FleetQuery) ([]task.Queue, error)
 }
-
-// Schedules keeps schedules; *schedule.Schedules does.
-type Schedules interface {
-	List(ctx context.Context, projectNo int64, f schedule.Filter, page schedule.Page) ([]schedule.Shown, error)
-	Get(ctx context.Context, projectNo int64, id uuid.UUID) (schedule.Shown, []schedule.Misfire, error)
-	Resolve(ctx context.Context, projectNo int64, text string) ([]uuid.UUID, error)
-	Create(ctx context.Context, who access.Principal, p access.Project, d schedule.Definition) (schedule.Shown, error)
-	Update(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID, patch schedule.Patch) (schedule.Shown, error)
-	Delete(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID, forget bool) (asked *uuid.UUID, err error)
-	Await(ctx context.Context, projectNo int64, commandID uuid.UUID) (done bool, err error)
-	SetEnabled(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID, enabled bool) (schedule.Shown, error)
-	Withdraw(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID) (schedule.Shown, error)
-	Trigger(ctx context.Context, who access.Principal, projectNo int64, id, fireID uuid.UUID) (schedule.Triggered, error)
-	Diff(ctx context.Context, p access.Project, in schedule.Import) ([]schedule.ImportChange, error)
-	Apply(ctx context.Context, who access.Principal, p access.Project, in schedule.Import) ([]schedule.ImportChange, error)
-	Resync(ctx context.Context, who access.Principal, projectNo int64) (schedule.Resynced, error)
-}
-
-// Fires shows and explains fires of schedules, and keeps what is declared of agents' engines; *fire.Fires does.
-type Fires interface {
-	List(ctx context.Context, projectNo int64, f fire.Filter, page agent.Page) ([]fire.Fire, error)
-	Get(ctx context.Context, projectNo int64, fireID uuid.UUID) (fire.Fire, error)
-	OfSchedule(ctx context.Context, projectNo int64, schedule uuid.UUID, limit int) ([]fire.Fire, error)
-	Runs(ctx context.Context, projectNo int64, perSchedule int) (fires []fire.Fire, more bool, err error)
-	Resolve(ctx context.Context, projectNo int64, prefix string) ([]uuid.UUID, error)
-	Explain(ctx context.Context, projectNo int64, fireID uuid.UUID) (fire.Explanation, error)
-	ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UUID) (fire.ScheduleExplanation, error)
-	Warnings(ctx context.Context, projectNo int64, schedules ...schedule.Schedule) ([]string, error)
-	AgentNotes(ctx context.Context, projectNo int64, agentID uuid.UUID) ([]string, fire.Declaration, error)
-	Declaration(ctx context.Context, projectNo int64, agentID uuid.UUID) (fire.Declaration, error)
-	Declare(ctx context.Context, who access.Principal, projectNo int64, agentID uuid.UUID, engines []string) (fire.Declaration, error)
-}
-
-var (
-	_ Commands  = (*command.Commands)(nil)
-	_ Records   = (*records.Service)(nil)
-	_ Schedules = (*schedule.Schedules)(nil)
-	_ Fires     = (*fire.Fires)(nil)
-)
 
 // AuditLog reads the audit log; audit.Bound is one.
 type AuditLog interface {
@@ -176,21 +110,21 @@ type Status struct {
 }
 
 // Services are what the surface speaks to. All but Archive are needed.
-// A service is an interface only where something stands in for it: the lane of searches, or a test.
+// A service is an interface only where something stands in for it.
 type Services struct {
 	Accounts      *account.Service
-	BulkRetries   BulkRetries
+	BulkRetries   *bulkretry.Service
 	Capacity      *capacity.Service
 	Access        *access.Directory
 	Directory     *agent.Directory
-	Commands      Commands
+	Commands      *command.Commands
 	Records       Records
 	Failures      *failure.Service
 	Trends        *trend.Service
 	Rules         *rule.Service
 	Brokers       *broker.Service
-	Schedules     Schedules
-	Fires         Fires
+	Schedules     *schedule.Schedules
+	Fires         *fire.Fires
 	Audit         AuditLog
 	Presence      command.Presence
 	Refused       Refused

@@ -6,6 +6,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/task"
+	"signalbox/appliance/agent/task/records"
 	"signalbox/transport/api/shape"
 )
 
@@ -19,7 +20,9 @@ func (a *API) streamCommands(c *call, q shape.CommandStreamQuery) (out written[n
 			return b.Head, err
 		},
 		read: func(ctx context.Context, after int64) (logPage, error) {
-			p, err := a.Commands.StreamSince(ctx, no, after, f, streamPage)
+			p, err := search(ctx, a.lane, func() (command.StreamPage, error) {
+				return a.Commands.StreamSince(ctx, no, after, f, streamPage)
+			})
 			return logPage{records: each(p.Items, a.showChange), next: p.Next, more: p.More, gap: p.Gap,
 				resumed: p.Resumed, pruned: p.Bounds.Pruned, head: p.Bounds.Head}, err
 		},
@@ -42,7 +45,9 @@ func (a *API) streamEvents(c *call, q shape.EventStreamQuery) (out written[none]
 			return b.Head, err
 		},
 		read: func(ctx context.Context, after int64) (logPage, error) {
-			p, err := a.Records.StreamEvents(ctx, no, after, f, streamPage)
+			p, err := search(ctx, a.lane, func() (records.EventStream, error) {
+				return a.Records.StreamEvents(ctx, no, after, f, streamPage)
+			})
 			out := logPage{records: each(p.Events, a.showRecord), next: p.Next, more: p.More, gap: p.Gap,
 				resumed: after, pruned: p.Bounds.Pruned, head: p.Bounds.Head}
 			if after > p.Bounds.Head {

@@ -2,7 +2,6 @@ package api
 
 import (
 	"signalbox/appliance/access"
-	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/task/records"
 	"signalbox/appliance/agent/task/retry"
@@ -22,9 +21,7 @@ func (c *call) showRetry(r *retry.Command) *shape.TaskRetry {
 
 func (a *API) briefs(c *call, f task.Filter) lister[records.Brief, shape.TaskBrief] {
 	return lister[records.Brief, shape.TaskBrief]{
-		search: func(p agent.Page) (agent.Stretch[records.Brief], error) {
-			return a.Records.ListBriefs(c.Context(), c.project.No, f, p)
-		},
+		search: inLane(a, c, a.Records.ListBriefs, f),
 		show: func(b *records.Brief) shape.TaskBrief {
 			return shape.TaskBrief{ID: b.ID.String(), Engine: b.Engine, TaskID: b.TaskID, Name: b.Name, Queue: optional.Of(b.Queue),
 				State: b.State, WorkerName: optional.Of(b.Worker), Exception: optional.Of(b.Exception), RuntimeMS: b.RuntimeMS,

@@ -54,10 +54,8 @@ func (a *API) listTasks(c *call, query deferred[shape.TasksQuery]) (out paged[sh
 
 func (a *API) tasks(c *call, f task.Filter) lister[task.Task, shape.Task] {
 	return lister[task.Task, shape.Task]{
-		search: func(p agent.Page) (agent.Stretch[task.Task], error) {
-			return a.Records.ListTasks(c.Context(), c.project.No, f, p)
-		},
-		show: showTask, place: records.Cursor, fixed: true,
+		search: inLane(a, c, a.Records.ListTasks, f),
+		show:   showTask, place: records.Cursor, fixed: true,
 	}
 }
 
@@ -136,8 +134,9 @@ func (a *API) countTasks(c *call, q shape.TaskCountsQuery) (shape.TaskCounts, er
 	if q.Until != "" || task.IsOwnTime(q.Time) {
 		most = rangeStretches
 	}
+	count := inLane(a, c, a.Records.CountTasks, c.taskFilter(q.TaskFilter))
 	for stretches := 1; ; stretches++ {
-		s, err := a.Records.CountTasks(c.Context(), c.project.No, c.taskFilter(q.TaskFilter), page)
+		s, err := count(page)
 		if err != nil {
 			return out, err
 		}

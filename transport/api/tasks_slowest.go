@@ -33,7 +33,9 @@ type ranking struct {
 func (a *API) rank(c *call, f task.Filter, k *ranking, r *reach) error {
 	f.MinRuntimeMS = k.trim()
 	for {
-		s, err := a.Records.SlowestTasks(c.Context(), c.project.No, f, k.after, agent.Page{Limit: k.size, Among: a.opts.Stretch, After: k.reached})
+		s, err := search(c.Context(), a.lane, func() (agent.Stretch[records.Rank], error) {
+			return a.Records.SlowestTasks(c.Context(), c.project.No, f, k.after, agent.Page{Limit: k.size, Among: a.opts.Stretch, After: k.reached})
+		})
 		if err != nil {
 			return err
 		}
