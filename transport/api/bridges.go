@@ -42,22 +42,14 @@ func bridgeRoutes() []route {
 	)
 }
 
-func (a *API) listBridges(c *call) ([]shape.Bridge, error) {
-	ctx, by, err := a.actor(c)
-	if err != nil {
-		return nil, err
-	}
-	bridges, err := a.Rooms.Bridges.List(ctx, by)
+func (a *API) listBridges(c *actorCall) ([]shape.Bridge, error) {
+	bridges, err := a.Rooms.Bridges.List(c.ctx, c.by)
 	return each(bridges, a.showBridge), err
 }
 
-func (a *API) previewBridge(c *call) (out shape.BridgePreview, err error) {
-	ctx, by, r, err := a.inRoom(c)
-	if err != nil {
-		return out, err
-	}
-	exposure, err := a.Rooms.Bridges.Preview(ctx, by, r.ID)
-	return shape.BridgePreview{Room: shape.Named{ID: r.ID.String(), Name: r.Name}, Sentences: exposure.Sentences, Warnings: a.phoneWarnings()}, err
+func (a *API) previewBridge(c *roomCall) (out shape.BridgePreview, err error) {
+	exposure, err := a.Rooms.Bridges.Preview(c.ctx, c.by, c.room.ID)
+	return shape.BridgePreview{Room: shape.Named{ID: c.room.ID.String(), Name: c.room.Name}, Sentences: exposure.Sentences, Warnings: a.phoneWarnings()}, err
 }
 
 // phoneWarnings say why a proposal's link would not open on another device.
@@ -115,42 +107,26 @@ func (a *API) updateBridge(c *call, in shape.BridgePatch) (out shape.Bridge, err
 	return a.showBridge(&b), err
 }
 
-func (a *API) deleteBridge(c *call) (none, error) {
-	ctx, by, err := a.actor(c)
-	if err != nil {
-		return none{}, err
-	}
-	return none{}, a.Rooms.Bridges.Delete(ctx, by, c.id("id"))
+func (a *API) deleteBridge(c *actorCall) (none, error) {
+	return none{}, a.Rooms.Bridges.Delete(c.ctx, c.by, c.id("id"))
 }
 
-func (a *API) pairRoom(c *call, in shape.NewBridgePair) (out shape.Bridge, err error) {
-	ctx, by, err := a.actor(c)
-	if err != nil {
-		return out, err
-	}
-	b, err := a.Rooms.Bridges.Pair(ctx, by, c.id("id"), c.id("room"), in.Channel)
+func (a *API) pairRoom(c *actorCall, in shape.NewBridgePair) (out shape.Bridge, err error) {
+	b, err := a.Rooms.Bridges.Pair(c.ctx, c.by, c.id("id"), c.id("room"), in.Channel)
 	return a.showBridge(&b), err
 }
 
-func (a *API) unpairRoom(c *call) (none, error) {
-	ctx, by, err := a.actor(c)
-	if err != nil {
-		return none{}, err
-	}
-	return none{}, a.Rooms.Bridges.Unpair(ctx, by, c.id("id"), c.id("room"))
+func (a *API) unpairRoom(c *actorCall) (none, error) {
+	return none{}, a.Rooms.Bridges.Unpair(c.ctx, c.by, c.id("id"), c.id("room"))
 }
 
 func allowBridge(allow bool) operation {
-	return noInput[none](func(a *API, c *call) (none, error) {
-		ctx, by, err := a.actor(c)
+	return noInput[none](func(a *API, c *actorCall) (none, error) {
+		agent, err := a.Rooms.Identity.AgentSeenBy(c.ctx, c.by, c.id("agent"))
 		if err != nil {
 			return none{}, err
 		}
-		agent, err := a.Rooms.Identity.AgentSeenBy(ctx, by, c.id("agent"))
-		if err != nil {
-			return none{}, err
-		}
-		return none{}, a.Rooms.Bridges.AllowGuests(ctx, by, c.id("id"), agent.ID, allow)
+		return none{}, a.Rooms.Bridges.AllowGuests(c.ctx, c.by, c.id("id"), agent.ID, allow)
 	})
 }
 

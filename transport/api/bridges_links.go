@@ -14,12 +14,8 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-func (a *API) listBridgeLinks(c *call) ([]shape.BridgeLink, error) {
-	ctx, by, err := a.actor(c)
-	if err != nil {
-		return nil, err
-	}
-	links, err := a.Rooms.Bridges.Links(ctx, by)
+func (a *API) listBridgeLinks(c *actorCall) ([]shape.BridgeLink, error) {
+	links, err := a.Rooms.Bridges.Links(c.ctx, c.by)
 	return each(links, func(l *bridge.Link) shape.BridgeLink {
 		return shape.BridgeLink{ID: l.ID.String(), Bridge: shape.Named{ID: l.BridgeID.String(), Name: l.BridgeName},
 			Account: shape.ChatAccount{ID: l.Account.ID, Name: l.Account.Name}, User: shape.Named{ID: l.UserID.String(), Name: l.UserName},
@@ -27,12 +23,8 @@ func (a *API) listBridgeLinks(c *call) ([]shape.BridgeLink, error) {
 	}), err
 }
 
-func (a *API) deleteBridgeLink(c *call) (none, error) {
-	ctx, by, err := a.actor(c)
-	if err != nil {
-		return none{}, err
-	}
-	return none{}, a.Rooms.Bridges.Unlink(ctx, by, c.id("id"))
+func (a *API) deleteBridgeLink(c *actorCall) (none, error) {
+	return none{}, a.Rooms.Bridges.Unlink(c.ctx, c.by, c.id("id"))
 }
 
 // StartBridgeLink returns the code that a user sends in a paired channel. Linking has no route, because a link made with an API

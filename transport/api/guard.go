@@ -158,15 +158,6 @@ func (a *API) countBulk(c *call) error {
 	return a.opts.Bulk.Allow(c.who.SourceIP)
 }
 
-// pathID reads a UUID of the path.
-func (c *call) pathID(name string) (uuid.UUID, error) {
-	id, err := uuid.Parse(c.PathValue(name))
-	if err != nil {
-		return uuid.Nil, invalid("path", name, "must be a UUID")
-	}
-	return id, nil
-}
-
 // invalid is a validation error about one input.
 func invalid(where, field, rule string) *fault.Error {
 	return validation([]transport.ValidationItem{problem(where, field, rule)})

@@ -22,12 +22,8 @@ func mentionChannelRoutes() []route {
 	)
 }
 
-func (a *API) getMentionChannel(c *call) (out shape.MentionChannel, err error) {
-	ctx, by, err := a.actor(c)
-	if err != nil {
-		return out, err
-	}
-	channel, last, err := a.Notifications.UserChannel(ctx, by.No)
+func (a *API) getMentionChannel(c *actorCall) (out shape.MentionChannel, err error) {
+	channel, last, err := a.Notifications.UserChannel(c.ctx, c.by.No)
 	if channel != nil {
 		out.Channel = new(showChannel(channel))
 	}
@@ -54,22 +50,14 @@ func (a *API) setMentionChannel(c *call, body deferred[shape.SetMentionChannel])
 	return showMade(c, &m), err
 }
 
-func (a *API) deleteMentionChannel(c *call) (none, error) {
-	ctx, by, err := a.actor(c)
-	if err != nil {
-		return none{}, err
-	}
-	return none{}, a.Notifications.DeleteUserChannel(ctx, c.who, by.No)
+func (a *API) deleteMentionChannel(c *actorCall) (none, error) {
+	return none{}, a.Notifications.DeleteUserChannel(c.ctx, c.who, c.by.No)
 }
 
-func (a *API) testMentionChannel(c *call) (out shape.Notification, err error) {
-	ctx, by, err := a.actor(c)
-	if err != nil {
+func (a *API) testMentionChannel(c *actorCall) (out shape.Notification, err error) {
+	if err := a.allowSending(c.call); err != nil {
 		return out, err
 	}
-	if err := a.allowSending(c); err != nil {
-		return out, err
-	}
-	n, err := a.Notifications.TestUserChannel(ctx, c.who, by.No)
+	n, err := a.Notifications.TestUserChannel(c.ctx, c.who, c.by.No)
 	return showNotification(&n), err
 }

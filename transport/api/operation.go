@@ -36,30 +36,56 @@ func typeOf[T any]() reflect.Type {
 	return reflect.TypeFor[T]()
 }
 
+// anyCall is what a handler can take as its call. What the type adds is looked up after the inputs are bound, so a handler that
+// has rules for a deferred input takes a plain call, and looks for itself once they hold.
+type anyCall interface {
+	*call | *actorCall | *roomCall
+}
+
+func callAs[C anyCall](a *API, c *call) (as C, _ error) {
+	switch to := any(&as).(type) {
+	case **call:
+		*to = c
+	case **actorCall:
+		ctx, by, err := a.actor(c)
+		*to = &actorCall{c, ctx, by}
+		return as, err
+	case **roomCall:
+		ctx, by, r, err := a.inRoom(c)
+		*to = &roomCall{actorCall{c, ctx, by}, r}
+		return as, err
+	}
+	return as, nil
+}
+
 // noInput is an operation that reads only its path.
-func noInput[R any](h func(*API, *call) (R, error)) operation {
-	return withBoth(func(a *API, c *call, _, _ none) (R, error) { return h(a, c) })
+func noInput[R any, C anyCall](h func(*API, C) (R, error)) operation {
+	return withBoth(func(a *API, c C, _, _ none) (R, error) { return h(a, c) })
 }
 
 // withQuery is an operation that reads a query.
-func withQuery[Q, R any](h func(*API, *call, Q) (R, error)) operation {
-	return withBoth(func(a *API, c *call, q Q, _ none) (R, error) { return h(a, c, q) })
+func withQuery[Q, R any, C anyCall](h func(*API, C, Q) (R, error)) operation {
+	return withBoth(func(a *API, c C, q Q, _ none) (R, error) { return h(a, c, q) })
 }
 
 // withBody is an operation that reads a body.
-func withBody[B, R any](h func(*API, *call, B) (R, error)) operation {
-	return withBoth(func(a *API, c *call, _ none, b B) (R, error) { return h(a, c, b) })
+func withBody[B, R any, C anyCall](h func(*API, C, B) (R, error)) operation {
+	return withBoth(func(a *API, c C, _ none, b B) (R, error) { return h(a, c, b) })
 }
 
 // withBoth is an operation that reads a query and then a body. Either may be deferred.
-func withBoth[Q, B, R any](h func(*API, *call, Q, B) (R, error)) operation {
+func withBoth[Q, B, R any, C anyCall](h func(*API, C, Q, B) (R, error)) operation {
 	return operation{query: typeOf[Q](), body: typeOf[B](), response: typeOf[R](), run: func(a *API, c *call) error {
 		var q Q
 		var b B
 		if err := c.bindInputs(a, &q, &b); err != nil {
 			return err
 		}
-		out, err := h(a, c, q, b)
+		as, err := callAs[C](a, c)
+		if err != nil {
+			return err
+		}
+		out, err := h(a, as, q, b)
 		if err == nil {
 			c.respond(out)
 		}
@@ -67,7 +93,7 @@ func withBoth[Q, B, R any](h func(*API, *call, Q, B) (R, error)) operation {
 	}}
 }
 
-// bindInputs checks a request in the order that decides which error a client gets: path, the row's find, query, body.
+// bindInputs checks a request in the order that decides which error a client gets: path, query, body.
 func (c *call) bindInputs(a *API, query, body any) error {
 	if enabled := c.route.section.enabled; enabled != nil {
 		if err := enabled(a); err != nil {
@@ -75,17 +101,12 @@ func (c *call) bindInputs(a *API, query, body any) error {
 		}
 	}
 	for _, name := range c.route.uuids {
-		if _, err := c.pathID(name); err != nil {
-			return err
+		if _, err := uuid.Parse(c.PathValue(name)); err != nil {
+			return invalid("path", name, "must be a UUID")
 		}
 	}
 	if c.route.op.body == nil && c.ContentLength > 0 {
 		if err := c.ignoreBody(); err != nil {
-			return err
-		}
-	}
-	if c.route.find != nil {
-		if err := c.route.find(a, c); err != nil {
 			return err
 		}
 	}

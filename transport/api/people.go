@@ -20,10 +20,10 @@ func showPerson(p *room.Person) shape.Person {
 }
 
 // peopleAdmin is the caller as an admin: who manages people is decided by grants, never by a role in rooms.
-func (a *API) peopleAdmin(c *call) (context.Context, room.Actor, error) {
-	ctx, by, err := a.actor(c)
+func (c *actorCall) peopleAdmin() room.Actor {
+	by := c.by
 	by.Admin = true
-	return ctx, by, err
+	return by
 }
 
 // personNamed finds a person by id, email or name. An exact name wins over one that differs in case.
@@ -35,12 +35,9 @@ func (a *API) personNamed(ctx context.Context, text string) (room.Person, error)
 	return p, err
 }
 
-func (a *API) listPeople(c *call, q shape.UsersQuery) ([]shape.Person, error) {
-	ctx, _, err := a.actor(c) // so that it is there to be listed
-	if err != nil {
-		return nil, err
-	}
-	people, err := a.Rooms.Identity.People(ctx)
+// listPeople takes an actorCall, so that the operator person is there to be listed.
+func (a *API) listPeople(c *actorCall, q shape.UsersQuery) ([]shape.Person, error) {
+	people, err := a.Rooms.Identity.People(c.ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -51,12 +48,8 @@ func (a *API) listPeople(c *call, q shape.UsersQuery) ([]shape.Person, error) {
 	return each(people, showPerson), nil
 }
 
-func (a *API) createPerson(c *call, in shape.NewUser) (out shape.Person, err error) {
+func (a *API) createPerson(c *actorCall, in shape.NewUser) (out shape.Person, err error) {
 	n := identity.NewPerson{Name: in.Name, Email: in.Email, Role: room.Role(in.Role), Password: secret.NewText(in.Password)}
-	ctx, by, err := a.peopleAdmin(c)
-	if err != nil {
-		return out, err
-	}
 	if n.Role == room.RoleAdmin {
 		err = access.MayMakeRoomAdmin(c.who)
 	} else if n.Role != room.RoleGuest {
@@ -65,7 +58,7 @@ func (a *API) createPerson(c *call, in shape.NewUser) (out shape.Person, err err
 	if err != nil {
 		return out, err
 	}
-	p, err := a.Rooms.Identity.CreatePerson(ctx, by, n)
+	p, err := a.Rooms.Identity.CreatePerson(c.ctx, c.peopleAdmin(), n)
 	return showPerson(&p), err
 }
 
@@ -74,36 +67,24 @@ func (a *API) getPerson(c *call) (out shape.Person, err error) {
 	return showPerson(&p), err
 }
 
-func (a *API) setPassword(c *call, in shape.SetUserPassword) (none, error) {
-	ctx, by, err := a.peopleAdmin(c)
-	if err != nil {
-		return none{}, err
-	}
-	return none{}, a.Rooms.Identity.SetPassword(ctx, by, c.id("id"), secret.NewText(in.Password))
+func (a *API) setPassword(c *actorCall, in shape.SetUserPassword) (none, error) {
+	return none{}, a.Rooms.Identity.SetPassword(c.ctx, c.peopleAdmin(), c.id("id"), secret.NewText(in.Password))
 }
 
-func (a *API) setPersonRole(c *call, in shape.SetUserRole) (out shape.Person, err error) {
+func (a *API) setPersonRole(c *actorCall, in shape.SetUserRole) (out shape.Person, err error) {
 	id := c.id("id")
 	role := room.Role(in.Role)
-	ctx, by, err := a.peopleAdmin(c)
-	if err != nil {
-		return out, err
-	}
 	var p room.Person
 	if err = access.MayMakeRoomAdmin(c.who); err == nil {
-		p, err = a.Rooms.Identity.SetRole(ctx, by, id, role)
+		p, err = a.Rooms.Identity.SetRole(c.ctx, c.peopleAdmin(), id, role)
 	} else if role == room.RoleUser && access.MayMakeRoomUser(c.who) == nil {
-		p, err = a.Rooms.Identity.PromoteGuest(ctx, by, id)
+		p, err = a.Rooms.Identity.PromoteGuest(c.ctx, c.peopleAdmin(), id)
 	}
 	return showPerson(&p), err
 }
 
-func (a *API) disablePerson(c *call, q shape.HandOverQuery) (out shape.Person, err error) {
+func (a *API) disablePerson(c *actorCall, q shape.HandOverQuery) (out shape.Person, err error) {
 	id := c.id("id")
-	ctx, by, err := a.peopleAdmin(c)
-	if err != nil {
-		return out, err
-	}
 	if id == c.who.PersonID {
 		return out, fault.New(fault.Conflict, "you cannot disable your own account")
 	}
@@ -112,24 +93,20 @@ func (a *API) disablePerson(c *call, q shape.HandOverQuery) (out shape.Person, e
 		if access.MayMakeRoomAdmin(c.who) != nil { // the agents keep their rooms, and get the rights of the heir
 			return out, fault.New(fault.Forbidden, "only an admin of rooms may give somebody's agents away").At("hand_over_to")
 		}
-		p, err = a.Rooms.Identity.DisableAndHandOver(ctx, by, id, q.HandOverTo.ID())
+		p, err = a.Rooms.Identity.DisableAndHandOver(c.ctx, c.peopleAdmin(), id, q.HandOverTo.ID())
 	} else {
-		p, err = a.Rooms.Identity.SetDisabled(ctx, by, id, true)
+		p, err = a.Rooms.Identity.SetDisabled(c.ctx, c.peopleAdmin(), id, true)
 	}
 	if err != nil {
 		return out, err
 	}
 	out = showPerson(&p)
-	out.Warnings, err = a.Rooms.Bridges.ChannelWarnings(ctx, by, p)
+	out.Warnings, err = a.Rooms.Bridges.ChannelWarnings(c.ctx, c.peopleAdmin(), p)
 	return out, err
 }
 
 // enablePerson has no use for its query, but has always rejected a malformed one.
-func (a *API) enablePerson(c *call, _ shape.HandOverQuery) (out shape.Person, err error) {
-	ctx, by, err := a.peopleAdmin(c)
-	if err != nil {
-		return out, err
-	}
-	p, err := a.Rooms.Identity.SetDisabled(ctx, by, c.id("id"), false)
+func (a *API) enablePerson(c *actorCall, _ shape.HandOverQuery) (out shape.Person, err error) {
+	p, err := a.Rooms.Identity.SetDisabled(c.ctx, c.peopleAdmin(), c.id("id"), false)
 	return showPerson(&p), err
 }

@@ -127,15 +127,11 @@ func (a *API) getRoomAgent(c *call) (out shape.RoomAgentDetail, err error) {
 	return a.agentDetail(c, &g)
 }
 
-func (a *API) updateRoomAgent(c *call, in shape.RoomAgentPatch) (out shape.RoomAgentDetail, err error) {
-	ctx, by, err := a.actor(c)
-	if err != nil {
+func (a *API) updateRoomAgent(c *actorCall, in shape.RoomAgentPatch) (out shape.RoomAgentDetail, err error) {
+	if err := a.Rooms.Identity.SetWatched(c.ctx, c.by, c.id("id"), in.Watched); err != nil {
 		return out, err
 	}
-	if err := a.Rooms.Identity.SetWatched(ctx, by, c.id("id"), in.Watched); err != nil {
-		return out, err
-	}
-	return a.getRoomAgent(c)
+	return a.getRoomAgent(c.call)
 }
 
 func (a *API) showRegistered(c *call, r identity.Registered) shape.RegisteredAgent {
@@ -212,24 +208,16 @@ func (a *API) registerRoomAgent(c *call, body deferred[shape.NewRoomAgent]) (out
 	return a.showRegistered(c, r), nil
 }
 
-func (a *API) rotateRoomAgent(c *call) (out shape.RegisteredAgent, err error) {
-	ctx, by, err := a.actor(c)
+func (a *API) rotateRoomAgent(c *actorCall) (out shape.RegisteredAgent, err error) {
+	r, err := a.Rooms.Identity.RotateKey(c.ctx, c.by, c.id("id"))
 	if err != nil {
 		return out, err
 	}
-	r, err := a.Rooms.Identity.RotateKey(ctx, by, c.id("id"))
-	if err != nil {
-		return out, err
-	}
-	return a.showRegistered(c, r), nil
+	return a.showRegistered(c.call, r), nil
 }
 
-func (a *API) deleteRoomAgent(c *call) (none, error) {
-	ctx, by, err := a.actor(c)
-	if err != nil {
-		return none{}, err
-	}
-	return none{}, a.Rooms.Identity.DeleteAgent(ctx, by, c.id("id"))
+func (a *API) deleteRoomAgent(c *actorCall) (none, error) {
+	return none{}, a.Rooms.Identity.DeleteAgent(c.ctx, c.by, c.id("id"))
 }
 
 func showPolicy(seen sight, g *room.Agent) shape.AgentPolicy {
@@ -280,44 +268,32 @@ func showRegistrationKey(k *identity.Key) shape.RegistrationKey {
 		Person: showNamed(k.PersonID, k.PersonName), CreatedAt: shape.Time(k.CreatedAt), RevokedAt: maybe(k.RevokedAt)}
 }
 
-func (a *API) listRegistrationKeys(c *call, q shape.RegistrationKeysQuery) ([]shape.RegistrationKey, error) {
-	ctx, by, err := a.actor(c)
-	if err != nil {
-		return nil, err
-	}
-	owner := ownedBy(by)
+func (a *API) listRegistrationKeys(c *actorCall, q shape.RegistrationKeysQuery) ([]shape.RegistrationKey, error) {
+	owner := ownedBy(c.by)
 	if q.PersonID != "" {
-		if q.PersonID.ID() != by.ID && !by.Admin {
+		if q.PersonID.ID() != c.by.ID && !c.by.Admin {
 			return nil, fault.New(fault.Forbidden, "only an admin of rooms lists somebody else's registration keys").At("person_id")
 		}
-		p, err := a.Rooms.Identity.Person(ctx, q.PersonID.ID())
+		p, err := a.Rooms.Identity.Person(c.ctx, q.PersonID.ID())
 		if err != nil {
 			return nil, err
 		}
 		owner = p.No
 	}
-	keys, err := a.Rooms.Identity.Keys(ctx, owner, q.IncludeRevoked)
+	keys, err := a.Rooms.Identity.Keys(c.ctx, owner, q.IncludeRevoked)
 	return each(keys, showRegistrationKey), err
 }
 
-func (a *API) mintRegistrationKey(c *call, q shape.CreateQuery, in shape.NewRegistrationKey) (out shape.MintedRegistrationKey, err error) {
+func (a *API) mintRegistrationKey(c *actorCall, q shape.CreateQuery, in shape.NewRegistrationKey) (out shape.MintedRegistrationKey, err error) {
 	n := identity.NewKey{Kind: cmp.Or(identity.KeyKind(in.Kind), identity.KeyRegistration), Label: in.Label, For: in.PersonID.ID(),
 		IfMissing: q.IfMissing}
-	ctx, by, err := a.actor(c)
-	if err != nil {
-		return out, err
-	}
-	k, text, err := a.Rooms.Identity.CreateKey(ctx, by, n)
+	k, text, err := a.Rooms.Identity.CreateKey(c.ctx, c.by, n)
 	if err != nil {
 		return out, inOurWords(err, "for", "person_id")
 	}
 	return shape.MintedRegistrationKey{RegistrationKey: showRegistrationKey(&k), Key: text.Reveal()}, nil
 }
 
-func (a *API) revokeRegistrationKey(c *call) (none, error) {
-	ctx, by, err := a.actor(c)
-	if err != nil {
-		return none{}, err
-	}
-	return none{}, a.Rooms.Identity.RevokeKey(ctx, by, c.id("id"))
+func (a *API) revokeRegistrationKey(c *actorCall) (none, error) {
+	return none{}, a.Rooms.Identity.RevokeKey(c.ctx, c.by, c.id("id"))
 }

@@ -12,17 +12,13 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-func (a *API) listRooms(c *call, q shape.RoomsQuery) ([]shape.Room, error) {
-	ctx, by, err := a.actor(c)
-	if err != nil {
-		return nil, err
-	}
-	rooms, err := a.Rooms.Directory.Rooms(ctx, by, directory.Filter{IncludeArchived: q.IncludeArchived, Group: q.Group, Member: q.Person.ID()})
+func (a *API) listRooms(c *actorCall, q shape.RoomsQuery) ([]shape.Room, error) {
+	rooms, err := a.Rooms.Directory.Rooms(c.ctx, c.by, directory.Filter{IncludeArchived: q.IncludeArchived, Group: q.Group, Member: q.Person.ID()})
 	if err != nil {
 		return nil, err
 	}
 	out := each(rooms, showRoom)
-	return out, a.nameOwners(ctx, rooms, out)
+	return out, a.nameOwners(c.ctx, rooms, out)
 }
 
 // nameOwners names the owners of rooms, all from one reading of the people.
@@ -46,15 +42,11 @@ func (a *API) nameOwners(ctx context.Context, rooms []room.Room, shown []shape.R
 	return nil
 }
 
-func (a *API) getRoom(c *call) (out shape.RoomDetail, err error) {
-	ctx, by, r, err := a.inRoom(c)
-	if err != nil {
-		return out, err
-	}
-	return a.detail(ctx, by, &r)
+func (a *API) getRoom(c *roomCall) (out shape.RoomDetail, err error) {
+	return a.detail(c.ctx, c.by, &c.room)
 }
 
-func (a *API) createRoom(c *call, q shape.CreateQuery, in shape.NewRoom) (out shape.RoomDetail, err error) {
+func (a *API) createRoom(c *actorCall, q shape.CreateQuery, in shape.NewRoom) (out shape.RoomDetail, err error) {
 	n := directory.NewRoom{Name: in.Name, Description: in.Description, Instructions: in.Instructions,
 		Channel: room.ChannelType(in.ChannelType), ReadVisibility: room.Visibility(in.ReadVisibility),
 		WriteVisibility: room.Visibility(in.WriteVisibility), Group: in.Group, RequestID: in.RequestID, Chat: in.Chat, NoAgents: true,
@@ -65,45 +57,33 @@ func (a *API) createRoom(c *call, q shape.CreateQuery, in shape.NewRoom) (out sh
 	for _, id := range in.PersonIDs {
 		n.People = append(n.People, directory.Introduction{PersonID: id.ID()})
 	}
-	ctx, by, err := a.actor(c)
-	if err != nil {
-		return out, err
-	}
-	r, err := a.Rooms.Directory.Create(ctx, by, n)
+	r, err := a.Rooms.Directory.Create(c.ctx, c.by, n)
 	if err != nil {
 		return out, inOurWords(err, "agents", "agent_ids", "people", "person_ids")
 	}
-	return a.detail(ctx, by, &r)
+	return a.detail(c.ctx, c.by, &r)
 }
 
-func (a *API) updateRoom(c *call, in shape.RoomPatch) (out shape.RoomDetail, err error) {
+func (a *API) updateRoom(c *actorCall, in shape.RoomPatch) (out shape.RoomDetail, err error) {
 	change := directory.RoomChange{Name: in.Name, Description: in.Description, Instructions: in.Instructions, Group: in.Group,
 		ReadVisibility: (*room.Visibility)(in.ReadVisibility), WriteVisibility: (*room.Visibility)(in.WriteVisibility), TurnLimit: in.TurnLimit}
-	ctx, by, err := a.actor(c)
+	r, err := a.Rooms.Directory.Update(c.ctx, c.by, c.id("id"), change)
 	if err != nil {
 		return out, err
 	}
-	r, err := a.Rooms.Directory.Update(ctx, by, c.id("id"), change)
-	if err != nil {
-		return out, err
-	}
-	return a.detail(ctx, by, &r)
+	return a.detail(c.ctx, c.by, &r)
 }
 
-func (a *API) archiveRoom(c *call) (shape.RoomDetail, error) {
+func (a *API) archiveRoom(c *actorCall) (shape.RoomDetail, error) {
 	return a.setArchived(c, a.Rooms.Directory.Archive)
 }
 
-func (a *API) unarchiveRoom(c *call) (shape.RoomDetail, error) {
+func (a *API) unarchiveRoom(c *actorCall) (shape.RoomDetail, error) {
 	return a.setArchived(c, a.Rooms.Directory.Unarchive)
 }
 
-func (a *API) deleteRoom(c *call) (none, error) {
-	ctx, by, err := a.actor(c)
-	if err != nil {
-		return none{}, err
-	}
-	return none{}, a.Rooms.Directory.Delete(ctx, by, c.id("id"))
+func (a *API) deleteRoom(c *actorCall) (none, error) {
+	return none{}, a.Rooms.Directory.Delete(c.ctx, c.by, c.id("id"))
 }
 
 func (a *API) inviteAgents(c *call, body deferred[shape.AddRoomAgents]) (out shape.RoomDetail, err error) {
@@ -178,12 +158,8 @@ func (a *API) patchMember(c *call, body deferred[shape.RoomMemberPatch]) (out sh
 	return a.detail(ctx, by, &r)
 }
 
-func (a *API) removeAgent(c *call) (none, error) {
-	ctx, by, r, err := a.inRoom(c)
-	if err != nil {
-		return none{}, err
-	}
-	return none{}, a.Rooms.Directory.Remove(ctx, by, r.ID, c.id("agent"))
+func (a *API) removeAgent(c *roomCall) (none, error) {
+	return none{}, a.Rooms.Directory.Remove(c.ctx, c.by, c.room.ID, c.id("agent"))
 }
 
 func (a *API) addPeople(c *call, in shape.AddRoomUsers) (out shape.RoomDetail, err error) {
@@ -203,62 +179,38 @@ func (a *API) addPeople(c *call, in shape.AddRoomUsers) (out shape.RoomDetail, e
 	return a.detail(ctx, by, &r)
 }
 
-func (a *API) removePerson(c *call) (none, error) {
-	ctx, by, r, err := a.inRoom(c)
-	if err != nil {
-		return none{}, err
-	}
-	return none{}, a.Rooms.Directory.RemovePerson(ctx, by, r.ID, c.id("person"))
+func (a *API) removePerson(c *roomCall) (none, error) {
+	return none{}, a.Rooms.Directory.RemovePerson(c.ctx, c.by, c.room.ID, c.id("person"))
 }
 
-func (a *API) listRoles(c *call) ([]shape.Role, error) {
-	ctx, _, r, err := a.inRoom(c)
-	if err != nil {
-		return nil, err
-	}
-	return a.roles(ctx, &r)
+func (a *API) listRoles(c *roomCall) ([]shape.Role, error) {
+	return a.roles(c.ctx, &c.room)
 }
 
-func (a *API) defineRole(c *call, in shape.NewRoomRole) (out shape.Role, err error) {
+func (a *API) defineRole(c *roomCall, in shape.NewRoomRole) (out shape.Role, err error) {
 	n := directory.NewRole{Name: in.Name, Instructions: in.Instructions, Exclusive: in.Exclusive}
-	ctx, by, r, err := a.inRoom(c)
+	def, err := a.Rooms.Directory.DefineRole(c.ctx, c.by, c.room.ID, n)
 	if err != nil {
 		return out, err
 	}
-	def, err := a.Rooms.Directory.DefineRole(ctx, by, r.ID, n)
-	if err != nil {
-		return out, err
-	}
-	return a.showRole(&r, &def), nil
+	return a.showRole(&c.room, &def), nil
 }
 
-func (a *API) editRole(c *call, in shape.RoomRolePatch) (out shape.Role, err error) {
+func (a *API) editRole(c *roomCall, in shape.RoomRolePatch) (out shape.Role, err error) {
 	change := directory.RoleChange{Name: in.Name, Instructions: in.Instructions, Exclusive: in.Exclusive}
-	ctx, by, r, err := a.inRoom(c)
+	def, err := a.Rooms.Directory.EditRole(c.ctx, c.by, c.room.ID, c.PathValue("role"), change)
 	if err != nil {
 		return out, err
 	}
-	def, err := a.Rooms.Directory.EditRole(ctx, by, r.ID, c.PathValue("role"), change)
-	if err != nil {
-		return out, err
-	}
-	return a.showRole(&r, &def), nil
+	return a.showRole(&c.room, &def), nil
 }
 
-func (a *API) deleteRole(c *call) (none, error) {
-	ctx, by, r, err := a.inRoom(c)
-	if err != nil {
-		return none{}, err
-	}
-	return none{}, a.Rooms.Directory.DeleteRole(ctx, by, r.ID, c.PathValue("role"))
+func (a *API) deleteRole(c *roomCall) (none, error) {
+	return none{}, a.Rooms.Directory.DeleteRole(c.ctx, c.by, c.room.ID, c.PathValue("role"))
 }
 
-func (a *API) listLinks(c *call) ([]shape.Link, error) {
-	ctx, by, r, err := a.inRoom(c)
-	if err != nil {
-		return nil, err
-	}
-	links, err := a.Rooms.Directory.Links(ctx, by, r.ID)
+func (a *API) listLinks(c *roomCall) ([]shape.Link, error) {
+	links, err := a.Rooms.Directory.Links(c.ctx, c.by, c.room.ID)
 	return each(links, showLink), err
 }
 
@@ -285,10 +237,6 @@ func (a *API) addLink(c *call, in shape.NewRoomLink) (out shape.Link, err error)
 	return out, fault.New(fault.NotFound, "link not found: it was removed meanwhile")
 }
 
-func (a *API) removeLink(c *call) (none, error) {
-	ctx, by, r, err := a.inRoom(c)
-	if err != nil {
-		return none{}, err
-	}
-	return none{}, a.Rooms.Directory.Unlink(ctx, by, r.ID, c.id("target"))
+func (a *API) removeLink(c *roomCall) (none, error) {
+	return none{}, a.Rooms.Directory.Unlink(c.ctx, c.by, c.room.ID, c.id("target"))
 }

@@ -13,30 +13,26 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-func (a *API) editMessage(c *call, in shape.MessagePatch) (shape.RevisedMessage, error) {
+func (a *API) editMessage(c *actorCall, in shape.MessagePatch) (shape.RevisedMessage, error) {
 	return a.reviseMessage(c, "room_message.edited", func(ctx context.Context, by room.Actor, id uuid.UUID) (revision.Result, error) {
 		return a.Rooms.Editor.Edit(ctx, by, id, in.Body)
 	})
 }
 
-func (a *API) deleteMessage(c *call) (shape.RevisedMessage, error) {
+func (a *API) deleteMessage(c *actorCall) (shape.RevisedMessage, error) {
 	return a.reviseMessage(c, "room_message.deleted", a.Rooms.Editor.Delete)
 }
 
-func (a *API) reviseMessage(c *call, action string,
+func (a *API) reviseMessage(c *actorCall, action string,
 	change func(context.Context, room.Actor, uuid.UUID) (revision.Result, error)) (out shape.RevisedMessage, err error) {
-	ctx, by, err := a.actor(c)
+	item, r, err := a.roomOfItem(c.ctx, c.by, c.id("id"))
 	if err != nil {
 		return out, err
 	}
-	item, r, err := a.roomOfItem(ctx, by, c.id("id"))
-	if err != nil {
-		return out, err
-	}
-	ctx = a.opts.Acts.WithAct(ctx, func(id string) (audit.Entry, error) {
+	ctx := a.opts.Acts.WithAct(c.ctx, func(id string) (audit.Entry, error) {
 		return c.auditEntry(action, "room", r.ID.String(), map[string]any{"item_id": id, "position": item.Position, "author": item.SenderName})
 	})
-	done, err := change(ctx, by, item.ID)
+	done, err := change(ctx, c.by, item.ID)
 	if err != nil {
 		return out, err
 	}
@@ -46,27 +42,23 @@ func (a *API) reviseMessage(c *call, action string,
 	return shape.RevisedMessage{Item: showItem(r.ID, &done.Item), Erased: !done.Item.Erasing, FilesKept: done.FilesKept}, nil
 }
 
-func (a *API) listMessageRecipients(c *call) (out shape.MessageRecipients, err error) {
-	ctx, by, err := a.actor(c)
+func (a *API) listMessageRecipients(c *actorCall) (out shape.MessageRecipients, err error) {
+	item, r, err := a.roomOfItem(c.ctx, c.by, c.id("id"))
 	if err != nil {
 		return out, err
 	}
-	item, r, err := a.roomOfItem(ctx, by, c.id("id"))
+	members, _, err := a.Rooms.Directory.Members(c.ctx, r.ID)
 	if err != nil {
 		return out, err
 	}
-	members, _, err := a.Rooms.Directory.Members(ctx, r.ID)
-	if err != nil {
-		return out, err
-	}
-	runners, err := a.Rooms.Timeline.RunnersGiven(ctx, item)
+	runners, err := a.Rooms.Timeline.RunnersGiven(c.ctx, item)
 	if err != nil {
 		return out, err
 	}
 	out = shape.MessageRecipients{Received: []shape.Named{}, Others: []shape.Named{}, Bridge: showRoomBridge(&r)}
 	for i := range members {
 		agent, list := &members[i].Agent, &out.Others
-		sent, err := a.eventWasSent(ctx, agent.No, &item)
+		sent, err := a.eventWasSent(c.ctx, agent.No, &item)
 		if err != nil {
 			return out, err
 		}

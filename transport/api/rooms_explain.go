@@ -20,22 +20,18 @@ func agentPage(by room.Actor, after string) identity.AgentFilter {
 	return identity.AgentFilter{SeenBy: by, After: after, Limit: identity.MaxAgentPage}
 }
 
-func (a *API) getItem(c *call) (out shape.Item, err error) {
-	ctx, by, err := a.actor(c)
+func (a *API) getItem(c *actorCall) (out shape.Item, err error) {
+	item, r, err := a.roomOfItem(c.ctx, c.by, c.id("id"))
 	if err != nil {
 		return out, err
 	}
-	item, r, err := a.roomOfItem(ctx, by, c.id("id"))
-	if err != nil {
-		return out, err
-	}
-	orders, err := a.ordersOf(ctx, by, r.No, item)
+	orders, err := a.ordersOf(c.ctx, c.by, r.No, item)
 	out = showItem(r.ID, &item)
 	out.Orders = orders[item.No]
 	return out, err
 }
 
-func (a *API) explainItem(c *call, q shape.ExplainMessageQuery) (out shape.ItemExplanation, err error) {
+func (a *API) explainItem(c *actorCall, q shape.ExplainMessageQuery) (out shape.ItemExplanation, err error) {
 	atBridge, err := a.explainAtBridge(c, q)
 	if err != nil || q.Agent == "" {
 		return atBridge, err
@@ -62,19 +58,15 @@ func (a *API) explainItem(c *call, q shape.ExplainMessageQuery) (out shape.ItemE
 }
 
 // explainAtBridge has no sentences if the item's room is not bridged.
-func (a *API) explainAtBridge(c *call, q shape.ExplainMessageQuery) (out shape.ItemExplanation, err error) {
-	ctx, by, err := a.actor(c)
-	if err != nil {
-		return out, err
-	}
-	item, r, err := a.roomOfItem(ctx, by, c.id("id"))
+func (a *API) explainAtBridge(c *actorCall, q shape.ExplainMessageQuery) (out shape.ItemExplanation, err error) {
+	item, r, err := a.roomOfItem(c.ctx, c.by, c.id("id"))
 	if q.Agent == "" && (fault.Is(err, fault.NotFound) || err == nil && !r.Bridged()) {
 		return out, invalid(inQuery, "agent", "is required, except for a message in a bridged room")
 	}
 	if err != nil || !r.Bridged() {
 		return out, err
 	}
-	x, err := a.Rooms.Bridges.Explain(ctx, by, item)
+	x, err := a.Rooms.Bridges.Explain(c.ctx, c.by, item)
 	if err != nil {
 		return out, err
 	}
@@ -83,18 +75,14 @@ func (a *API) explainAtBridge(c *call, q shape.ExplainMessageQuery) (out shape.I
 }
 
 // explainFacts gathers what an explanation looks at. The parts are read one after the other: an answer is of a moment.
-func (a *API) explainFacts(c *call, itemID, agentID uuid.UUID) (f explain.Facts, queued *shape.Queued, err error) {
-	ctx, by, err := a.actor(c)
-	if err != nil {
+func (a *API) explainFacts(c *actorCall, itemID, agentID uuid.UUID) (f explain.Facts, queued *shape.Queued, err error) {
+	if f.Item, f.Room, err = a.roomOfItem(c.ctx, c.by, itemID); err != nil {
 		return f, nil, err
 	}
-	if f.Item, f.Room, err = a.roomOfItem(ctx, by, itemID); err != nil {
+	if f.Agent, err = a.Rooms.Identity.AgentSeenBy(c.ctx, c.by, agentID); err != nil {
 		return f, nil, err
 	}
-	if f.Agent, err = a.Rooms.Identity.AgentSeenBy(ctx, by, agentID); err != nil {
-		return f, nil, err
-	}
-	members, _, err := a.Rooms.Directory.Members(ctx, f.Room.ID)
+	members, _, err := a.Rooms.Directory.Members(c.ctx, f.Room.ID)
 	if err != nil {
 		return f, nil, err
 	}
@@ -103,10 +91,10 @@ func (a *API) explainFacts(c *call, itemID, agentID uuid.UUID) (f explain.Facts,
 			f.Member = &members[i]
 		}
 	}
-	if f.Sender, err = a.senderOf(ctx, &f.Item, members); err != nil {
+	if f.Sender, err = a.senderOf(c.ctx, &f.Item, members); err != nil {
 		return f, nil, err
 	}
-	orders, err := a.Rooms.Timeline.Orders(ctx, by, f.Room.No, f.Item.No)
+	orders, err := a.Rooms.Timeline.Orders(c.ctx, c.by, f.Room.No, f.Item.No)
 	if err != nil {
 		return f, nil, err
 	}
@@ -118,7 +106,7 @@ func (a *API) explainFacts(c *call, itemID, agentID uuid.UUID) (f explain.Facts,
 	f.Role = a.Rooms.Connections.RoleHolders(f.Room.No)[f.Agent.No]
 	// Connections first: what they have read is then not ahead of what the buffer is known to hold.
 	f.Connections = covering(a.Rooms.Connections, f.Agent.No, f.Room.No)
-	event, found, err := a.Rooms.Feed.Find(ctx, f.Agent.No, f.Item.No)
+	event, found, err := a.Rooms.Feed.Find(c.ctx, f.Agent.No, f.Item.No)
 	if err != nil {
 		return f, nil, err
 	}
@@ -130,7 +118,7 @@ func (a *API) explainFacts(c *call, itemID, agentID uuid.UUID) (f explain.Facts,
 				Transport: string(d.Transport), Outcome: outcomeOf(d.Skip), At: d.At})
 		}
 	}
-	f.Dropped, err = a.Rooms.Feed.DroppedThrough(ctx, f.Agent.No, f.Room.No)
+	f.Dropped, err = a.Rooms.Feed.DroppedThrough(c.ctx, f.Agent.No, f.Room.No)
 	return f, queued, err
 }
 

@@ -9,22 +9,18 @@ import (
 )
 
 // uploadMedia keeps files for a message that names them in upload_ids, all or none.
-func (a *API) uploadMedia(c *call, _ deferred[shape.MediaUpload]) (out shape.Uploads, err error) {
-	ctx, by, err := a.actor(c)
-	if err != nil {
-		return out, err
-	}
-	up, err := a.Rooms.Media.Begin(ctx, by, c.id("id"))
+func (a *API) uploadMedia(c *actorCall, _ deferred[shape.MediaUpload]) (out shape.Uploads, err error) {
+	up, err := a.Rooms.Media.Begin(c.ctx, c.by, c.id("id"))
 	if err != nil {
 		return out, err
 	}
 	defer up.Close()
 	if _, err := roomhttp.Upload(c.w, c.Request, nil, func(part *multipart.Part) error {
-		return up.Add(ctx, part.FileName(), part.Header.Get("Content-Type"), part)
+		return up.Add(c.ctx, part.FileName(), part.Header.Get("Content-Type"), part)
 	}); err != nil {
 		return out, err
 	}
-	files, err := up.Save(ctx)
+	files, err := up.Save(c.ctx)
 	if err != nil {
 		return out, err
 	}
@@ -34,15 +30,11 @@ func (a *API) uploadMedia(c *call, _ deferred[shape.MediaUpload]) (out shape.Upl
 	return out, nil
 }
 
-func (a *API) downloadMedia(c *call, q shape.MediaQuery) (out written[none], err error) {
-	ctx, by, r, err := a.inRoom(c)
-	if err != nil {
-		return out, err
-	}
+func (a *API) downloadMedia(c *roomCall, q shape.MediaQuery) (out written[none], err error) {
 	if q.MXC == "" {
 		return out, fault.Field("mxc", "is required: the mxc of an attachment")
 	}
-	f, err := a.Rooms.Media.Open(ctx, by, r.ID, q.MXC)
+	f, err := a.Rooms.Media.Open(c.ctx, c.by, c.room.ID, q.MXC)
 	if err != nil {
 		return out, err
 	}

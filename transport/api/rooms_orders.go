@@ -44,70 +44,62 @@ func (a *API) orderDetail(ctx context.Context, o *timeline.Order) (shape.OrderDe
 	return shape.OrderDetail{Order: showOrder(o), Position: message.Position, Excerpt: truncate.Excerpt(message.Body, 200)}, err
 }
 
-func (a *API) listOrders(c *call, q shape.OrdersQuery) (out shape.Page[shape.OrderDetail], err error) {
-	ctx, by, r, err := a.inRoom(c)
-	if err != nil {
-		return out, err
-	}
+func (a *API) listOrders(c *roomCall, q shape.OrdersQuery) (out shape.Page[shape.OrderDetail], err error) {
 	limit := min(cmp.Or(q.Limit, a.opts.DefaultPage), maxItemPage)
-	orders, err := a.Rooms.Timeline.OpenOrders(ctx, by, r.No, q.Cursor.ID(), limit+1)
+	orders, err := a.Rooms.Timeline.OpenOrders(c.ctx, c.by, c.room.No, q.Cursor.ID(), limit+1)
 	if len(orders) > limit {
 		orders, out.NextCursor = orders[:limit], idOrNull(orders[limit-1].ID)
 	}
 	out.Items = make([]shape.OrderDetail, len(orders))
 	for i := 0; i < len(orders) && err == nil; i++ {
-		out.Items[i], err = a.orderDetail(ctx, &orders[i])
+		out.Items[i], err = a.orderDetail(c.ctx, &orders[i])
 	}
 	if err != nil {
 		return out, err
 	}
-	return out, a.mayHear(ctx, by, r)
+	return out, a.mayHear(c.ctx, c.by, c.room)
 }
 
 // orderChange acts on an order, and returns the id of the order to show.
 type orderChange func(ctx context.Context, by room.Actor, roomNo int64, id uuid.UUID) (uuid.UUID, error)
 
-func (a *API) withOrder(c *call, change orderChange) (out shape.OrderDetail, err error) {
-	ctx, by, err := a.actor(c)
-	if err != nil {
-		return out, err
-	}
+func (a *API) withOrder(c *actorCall, change orderChange) (out shape.OrderDetail, err error) {
 	id := c.id("id")
-	roomNo, err := a.Rooms.Timeline.RoomOfOrder(ctx, id)
+	roomNo, err := a.Rooms.Timeline.RoomOfOrder(c.ctx, id)
 	if err != nil {
 		return out, err
 	}
-	r, err := a.readableRoom(ctx, by, roomNo, fault.New(fault.NotFound, "order %s does not exist", id))
+	r, err := a.readableRoom(c.ctx, c.by, roomNo, fault.New(fault.NotFound, "order %s does not exist", id))
 	if err != nil {
 		return out, err
 	}
-	if id, err = change(ctx, by, r.No, id); err != nil {
+	if id, err = change(c.ctx, c.by, r.No, id); err != nil {
 		return out, err
 	}
-	o, err := a.Rooms.Timeline.Order(ctx, by, r.No, id)
+	o, err := a.Rooms.Timeline.Order(c.ctx, c.by, r.No, id)
 	if err != nil {
 		return out, err
 	}
-	return a.orderDetail(ctx, &o)
+	return a.orderDetail(c.ctx, &o)
 }
 
-func (a *API) getOrder(c *call) (shape.OrderDetail, error) {
+func (a *API) getOrder(c *actorCall) (shape.OrderDetail, error) {
 	return a.withOrder(c, func(_ context.Context, _ room.Actor, _ int64, id uuid.UUID) (uuid.UUID, error) { return id, nil })
 }
 
-func (a *API) cancelOrder(c *call) (shape.OrderDetail, error) {
+func (a *API) cancelOrder(c *actorCall) (shape.OrderDetail, error) {
 	return a.withOrder(c, func(ctx context.Context, by room.Actor, roomNo int64, id uuid.UUID) (uuid.UUID, error) {
 		return id, a.Rooms.Timeline.CancelOrder(ctx, by, roomNo, id)
 	})
 }
 
-func (a *API) resumeOrder(c *call) (shape.OrderDetail, error) {
+func (a *API) resumeOrder(c *actorCall) (shape.OrderDetail, error) {
 	return a.withOrder(c, func(ctx context.Context, by room.Actor, roomNo int64, id uuid.UUID) (uuid.UUID, error) {
 		return id, a.Rooms.Timeline.ResumeOrder(ctx, by, roomNo, id)
 	})
 }
 
-func (a *API) repeatOrder(c *call) (shape.OrderDetail, error) {
+func (a *API) repeatOrder(c *actorCall) (shape.OrderDetail, error) {
 	return a.withOrder(c, func(ctx context.Context, by room.Actor, roomNo int64, id uuid.UUID) (uuid.UUID, error) {
 		made, err := a.Rooms.Timeline.RepeatOrder(ctx, by, roomNo, id)
 		return made.ID, err

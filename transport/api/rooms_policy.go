@@ -14,25 +14,17 @@ import (
 )
 
 // setArchived archives a room or opens it again.
-func (a *API) setArchived(c *call, change func(context.Context, room.Actor, uuid.UUID) (room.Room, error)) (shape.RoomDetail, error) {
-	ctx, by, err := a.actor(c)
+func (a *API) setArchived(c *actorCall, change func(context.Context, room.Actor, uuid.UUID) (room.Room, error)) (shape.RoomDetail, error) {
+	r, err := change(c.ctx, c.by, c.id("id"))
 	if err != nil {
 		return shape.RoomDetail{}, err
 	}
-	r, err := change(ctx, by, c.id("id"))
-	if err != nil {
-		return shape.RoomDetail{}, err
-	}
-	return a.detail(ctx, by, &r)
+	return a.detail(c.ctx, c.by, &r)
 }
 
 // roomPolicy says of every agent of a room who of the others may address it.
-func (a *API) roomPolicy(c *call) (out shape.RoomPolicies, err error) {
-	ctx, by, r, err := a.inRoom(c)
-	if err != nil {
-		return out, err
-	}
-	members, people, err := a.Rooms.Directory.Members(ctx, r.ID)
+func (a *API) roomPolicy(c *roomCall) (out shape.RoomPolicies, err error) {
+	members, people, err := a.Rooms.Directory.Members(c.ctx, c.room.ID)
 	if err != nil {
 		return out, err
 	}
@@ -45,16 +37,16 @@ func (a *API) roomPolicy(c *call) (out shape.RoomPolicies, err error) {
 	}
 	agents := each(members, func(m *room.Member) shape.RoomPolicy {
 		p := shape.RoomPolicy{AgentID: m.Agent.ID.String(), Name: m.Agent.Name, Addressable: explain.Addressable(&m.Agent),
-			OpenCommand: openCommand(by, &m.Agent), Senders: []shape.Admitted{}, PolicyWarnings: m.Agent.Policy.Warnings()}
+			OpenCommand: openCommand(c.by, &m.Agent), Senders: []shape.Admitted{}, PolicyWarnings: m.Agent.Policy.Warnings()}
 		for _, s := range senders {
 			if s.Kind != room.KindAgent || s.No != m.Agent.No {
 				p.Senders = append(p.Senders, shape.Admitted{Kind: string(s.Kind), ID: s.ID.String(), Name: s.Name,
-					Admitted: m.Agent.Policy.Admits(&r, s, &m.Agent)})
+					Admitted: m.Agent.Policy.Admits(&c.room, s, &m.Agent)})
 			}
 		}
 		return p
 	})
-	return shape.RoomPolicies{RoomID: r.ID.String(), Agents: agents}, nil
+	return shape.RoomPolicies{RoomID: c.room.ID.String(), Agents: agents}, nil
 }
 
 // maxMatches bounds what resolve answers with.
@@ -101,7 +93,7 @@ func (m *matcher) matches() []shape.Named {
 }
 
 // resolveNamed finds what a name, an email, an id or the beginning of an id stands for.
-func (a *API) resolveNamed(c *call, q shape.ResolveNameQuery) (out shape.Matches, err error) {
+func (a *API) resolveNamed(c *actorCall, q shape.ResolveNameQuery) (out shape.Matches, err error) {
 	m := newMatcher(q.Text)
 	if err := a.match(c, q.Kind, m); err != nil {
 		return out, err
@@ -109,35 +101,31 @@ func (a *API) resolveNamed(c *call, q shape.ResolveNameQuery) (out shape.Matches
 	return shape.Matches{Matches: m.matches()}, nil
 }
 
-func (a *API) match(c *call, kind string, m *matcher) error {
-	ctx, by, err := a.actor(c)
-	if err != nil {
-		return err
-	}
+func (a *API) match(c *actorCall, kind string, m *matcher) error {
 	switch kind {
 	case "room":
-		rooms, err := a.Rooms.Directory.Rooms(ctx, by, allRooms)
+		rooms, err := a.Rooms.Directory.Rooms(c.ctx, c.by, allRooms)
 		for i := range rooms {
 			m.add(rooms[i].ID.String(), rooms[i].Name, rooms[i].Name)
 		}
-		if err != nil || !by.PublicOnly || mayInRooms(c.who, true, access.Operator) != nil {
+		if err != nil || !c.by.PublicOnly || mayInRooms(c.who, true, access.Operator) != nil {
 			return err
 		}
-		return a.matchPostable(ctx, by, m)
+		return a.matchPostable(c.ctx, c.by, m)
 	case "room_agent":
-		return a.eachRoomAgent(ctx, by, func(ag *room.Agent) error {
+		return a.eachRoomAgent(c.ctx, c.by, func(ag *room.Agent) error {
 			m.add(ag.ID.String(), ag.Name, ag.Name)
 			return nil
 		})
 	case "person":
 		m.anyCase = true
-		if !seesAllRooms(by) && access.Authorize(c.who, "users", false, access.Viewer, nil) != nil {
-			if by.Guest { // adds nobody to a room, so has nobody to look up
+		if !seesAllRooms(c.by) && access.Authorize(c.who, "users", false, access.Viewer, nil) != nil {
+			if c.by.Guest { // adds nobody to a room, so has nobody to look up
 				return nil
 			}
 			m.hex = "" // ids begin with the time, so their beginnings would list everybody
 		}
-		people, err := a.Rooms.Identity.People(ctx)
+		people, err := a.Rooms.Identity.People(c.ctx)
 		for i := range people {
 			m.add(people[i].ID.String(), people[i].Name, people[i].Name, people[i].Email)
 		}
@@ -146,14 +134,14 @@ func (a *API) match(c *call, kind string, m *matcher) error {
 		if err := mayInRooms(c.who, false, access.Admin); err != nil {
 			return err
 		}
-		keys, err := a.Rooms.Identity.Keys(ctx, ownedBy(by), false)
+		keys, err := a.Rooms.Identity.Keys(c.ctx, ownedBy(c.by), false)
 		for i := range keys {
 			m.add(keys[i].ID.String(), keys[i].Label, keys[i].Label)
 		}
 		return err
 	default:
 		m.connectionsOnly = true
-		infos, err := a.ownConnections(ctx, by, a.Rooms.Connections.All())
+		infos, err := a.ownConnections(c.ctx, c.by, a.Rooms.Connections.All())
 		for _, i := range infos {
 			m.add(i.ConnectionID, i.AgentName)
 		}

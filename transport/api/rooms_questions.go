@@ -60,12 +60,8 @@ func showQuestion(c *call, q *question.Card) *shape.Question {
 		MayAnswer: q.MayAnswer && c.via() != ""}
 }
 
-func (a *API) getApprovers(c *call) (shape.Approvers, error) {
-	ctx, by, err := a.actor(c)
-	if err != nil {
-		return shape.Approvers{}, err
-	}
-	return showApprovers(a.Rooms.Identity.Approvers(ctx, by, c.id("id")))
+func (a *API) getApprovers(c *actorCall) (shape.Approvers, error) {
+	return showApprovers(a.Rooms.Identity.Approvers(c.ctx, c.by, c.id("id")))
 }
 
 func (a *API) setApprovers(c *call, body deferred[shape.SetApprovers]) (shape.Approvers, error) {

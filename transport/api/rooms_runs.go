@@ -5,16 +5,12 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-func (a *API) listRoomRuns(c *call) ([]shape.RoomRun, error) {
-	ctx, by, r, err := a.inRoom(c)
+func (a *API) listRoomRuns(c *roomCall) ([]shape.RoomRun, error) {
+	runs, err := a.Rooms.Timeline.Runs(c.ctx, c.by, c.room.No)
 	if err != nil {
 		return nil, err
 	}
-	runs, err := a.Rooms.Timeline.Runs(ctx, by, r.No)
-	if err != nil {
-		return nil, err
-	}
-	return each(runs, showRoomRun), a.mayHear(ctx, by, r)
+	return each(runs, showRoomRun), a.mayHear(c.ctx, c.by, c.room)
 }
 
 func showRoomRun(r *timeline.Order) shape.RoomRun {
@@ -22,17 +18,9 @@ func showRoomRun(r *timeline.Order) shape.RoomRun {
 		ThreadID: r.ThreadID.String(), StartedAt: shape.Time(r.StartedAt), MayStop: r.MayCancel}
 }
 
-func (a *API) stopRoomRun(c *call) (none, error) {
-	ctx, by, r, err := a.inRoom(c)
-	if err != nil {
+func (a *API) stopRoomRun(c *roomCall) (none, error) {
+	if err := a.mayHear(c.ctx, c.by, c.room); err != nil {
 		return none{}, err
 	}
-	id, err := c.pathID("run")
-	if err != nil {
-		return none{}, err
-	}
-	if err := a.mayHear(ctx, by, r); err != nil {
-		return none{}, err
-	}
-	return none{}, a.Rooms.Timeline.CancelOrder(ctx, by, r.No, id)
+	return none{}, a.Rooms.Timeline.CancelOrder(c.ctx, c.by, c.room.No, c.id("run"))
 }

@@ -8,23 +8,19 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-func (a *API) searchMessages(c *call, q shape.MessageSearchQuery) (out shape.Page[shape.MessageHit], err error) {
-	ctx, by, err := a.actor(c)
-	if err != nil {
-		return out, err
-	}
+func (a *API) searchMessages(c *actorCall, q shape.MessageSearchQuery) (out shape.Page[shape.MessageHit], err error) {
 	want := reading.SearchQuery{Text: q.Q, Before: q.Cursor.ID(), Limit: int(min(cmp.Or(q.Limit, int64(a.opts.DefaultPage)), maxItemPage))}
 	if q.Room != "" {
-		r, err := a.Rooms.Directory.Room(ctx, by, q.Room.ID())
+		r, err := a.Rooms.Directory.Room(c.ctx, c.by, q.Room.ID())
 		if err != nil {
 			return out, err
 		}
-		if err := a.mayHear(ctx, by, r); err != nil {
+		if err := a.mayHear(c.ctx, c.by, r); err != nil {
 			return out, err
 		}
 		want.RoomNo = r.No
 	}
-	found, err := a.Rooms.Reading.Search(ctx, by, want)
+	found, err := a.Rooms.Reading.Search(c.ctx, c.by, want)
 	return shape.Page[shape.MessageHit]{Items: each(found.Hits, showMessageHit), NextCursor: idOrNull(found.Next),
 		SearchedBackTo: maybe(optional.Of(found.SearchedBackTo))}, err
 }

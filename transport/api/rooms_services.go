@@ -35,6 +35,19 @@ type RoomServices struct {
 	Bridges     *bridge.Service
 }
 
+// actorCall is a call with what API.actor has found.
+type actorCall struct {
+	*call
+	ctx context.Context
+	by  room.Actor
+}
+
+// roomCall is an actorCall about the room of the path.
+type roomCall struct {
+	actorCall
+	room room.Room
+}
+
 // inRoom finds the room of the path.
 func (a *API) inRoom(c *call) (ctx context.Context, by room.Actor, r room.Room, err error) {
 	id := c.id("id")

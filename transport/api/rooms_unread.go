@@ -53,15 +53,11 @@ func (a *API) awaitNews(c *call, wait time.Duration, look func(watch func(key an
 	}
 }
 
-func (a *API) listUnread(c *call, q shape.UnreadQuery) (out shape.UnreadRooms, err error) {
-	ctx, by, err := a.actor(c)
-	if err != nil {
-		return out, err
-	}
-	err = a.awaitNews(c, q.Wait.Duration(), func(watch func(any)) (bool, error) {
-		watch(timeline.PersonKey{PersonNo: by.No})
-		watch(reading.ReadKey{PersonNo: by.No})
-		rooms, err := a.Rooms.Reading.Unread(ctx, by)
+func (a *API) listUnread(c *actorCall, q shape.UnreadQuery) (out shape.UnreadRooms, err error) {
+	err = a.awaitNews(c.call, q.Wait.Duration(), func(watch func(any)) (bool, error) {
+		watch(timeline.PersonKey{PersonNo: c.by.No})
+		watch(reading.ReadKey{PersonNo: c.by.No})
+		rooms, err := a.Rooms.Reading.Unread(c.ctx, c.by)
 		mark := fnv.New64a()
 		for _, u := range rooms {
 			watch(timeline.RoomKey{RoomNo: u.RoomNo})
@@ -81,21 +77,17 @@ func showUnread(u *reading.Unread) shape.UnreadRoom {
 	return out
 }
 
-func (a *API) markRead(c *call, body deferred[shape.ReadMarker]) (none, error) {
-	ctx, by, r, err := a.inRoom(c)
-	if err != nil {
-		return none{}, err
-	}
+func (a *API) markRead(c *roomCall, body deferred[shape.ReadMarker]) (none, error) {
 	in, err := body.get()
 	if err != nil {
 		return none{}, err
 	}
 	if in.Thread != "" { // an outsider must learn nothing of the room's threads
-		if err := a.mayHear(ctx, by, r); err != nil {
+		if err := a.mayHear(c.ctx, c.by, c.room); err != nil {
 			return none{}, err
 		}
 	}
-	return none{}, a.Rooms.Reading.MarkRead(ctx, by.No, r.No, reading.Seen{Position: in.Position, Thread: in.Thread.ID(), Folded: in.Folded})
+	return none{}, a.Rooms.Reading.MarkRead(c.ctx, c.by.No, c.room.No, reading.Seen{Position: in.Position, Thread: in.Thread.ID(), Folded: in.Folded})
 }
 
 // standing is what the caller is to a room.

@@ -38,9 +38,6 @@ type route struct {
 
 	forWriters bool // a read that a key with only rooms:write needs too
 
-	// find looks up what the path names before query and body are read, so that 403 and 404 come before 422.
-	find func(*API, *call) error
-
 	lenient      bool  // ignores unknown fields of the body; only for routes that were released that way
 	bodyOptional bool  // an empty body counts as {}
 	multipart    bool  // the body is a file upload, which the handler streams
