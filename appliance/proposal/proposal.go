@@ -218,11 +218,8 @@ func (s *Service) record(tx *store.Tx, p *Proposal, who access.Principal, action
 }
 
 // Get finds a proposal of a room.
-func (s *Service) Get(ctx context.Context, roomID, id uuid.UUID) (p Proposal, err error) {
-	err = s.Store.View(ctx, func(tx store.Reader) error {
-		p, err = selectProposal(tx, id)
-		return err
-	})
+func (s *Service) Get(ctx context.Context, roomID, id uuid.UUID) (Proposal, error) {
+	p, err := store.Get(ctx, s.Store, func(tx store.Reader) (Proposal, error) { return selectProposal(tx, id) })
 	if fault.Is(err, fault.NotFound) || err == nil && p.RoomID != roomID {
 		return Proposal{}, fault.New(fault.NotFound, "proposal not found")
 	}

@@ -29,11 +29,7 @@ func (*Service) CommandAnswered(*store.Tx, command.Command, bool, *string) error
 
 // Settle brings the open proposals up to date with their targets, and reports whether there were any.
 func (s *Service) Settle(ctx context.Context) (anyOpen bool, err error) {
-	var open []Proposal
-	err = s.Store.View(ctx, func(tx store.Reader) (err error) {
-		open, err = selectOpen(tx)
-		return err
-	})
+	open, err := store.Get(ctx, s.Store, selectOpen)
 	for i := range open { // one that fails must not hold up the others
 		err = errors.Join(err, s.settleIfDue(ctx, &open[i]))
 	}

@@ -88,12 +88,8 @@ func showLoss(l *agent.AgentLoss) shape.TelemetryLoss {
 }
 
 func showSession(s *command.SessionInfo) shape.Session {
-	out := shape.Session{Transport: string(s.Transport), SessionID: s.Session, WorkerID: optional.Of(s.Worker),
-		WorkerRole: optional.Of(s.WorkerRole), RemoteAddr: s.Remote, ConnectedAt: shape.Time(s.ConnectedAt)}
-	if !s.LastFrameAt.IsZero() {
-		out.LastFrameAt = maybe(&s.LastFrameAt)
-	}
-	return out
+	return shape.Session{Transport: string(s.Transport), SessionID: s.Session, WorkerID: optional.Of(s.Worker),
+		WorkerRole: optional.Of(s.WorkerRole), RemoteAddr: s.Remote, ConnectedAt: shape.Time(s.ConnectedAt), LastFrameAt: instant(s.LastFrameAt)}
 }
 
 func showSlot(s *agent.AgentWorker) shape.WorkerSlot {

@@ -69,15 +69,9 @@ type API struct {
 
 // New returns the surface. It starts nothing.
 func New(s Services, o Options) *API {
-	if o.DefaultPage <= 0 {
-		o.DefaultPage = 50
-	}
-	if o.MaxPage <= 0 {
-		o.MaxPage = 500
-	}
-	if o.MaxStreams <= 0 {
-		o.MaxStreams = 256
-	}
+	o.DefaultPage = cmp.Or(o.DefaultPage, 50)
+	o.MaxPage = cmp.Or(o.MaxPage, 500)
+	o.MaxStreams = cmp.Or(o.MaxStreams, 256)
 	if o.Redactor == nil {
 		o.Redactor = new(redact.Redactor)
 	}
@@ -86,7 +80,7 @@ func New(s Services, o Options) *API {
 	}
 	a := &API{Services: s, lane: newLane(), opts: o, epoch: o.Epoch[:min(len(o.Epoch), shape.EpochLen)], streams: newPlaces(o.MaxStreams)}
 	a.openAPI = a.describeOnce()
-	a.client = Client{table: sync.OnceValue(a.clientTable), proposals: s.Proposals, api: a}
+	a.client = Client{table: sync.OnceValue(a.clientTable), api: a}
 	return a
 }
 
@@ -150,7 +144,7 @@ func (a *API) handle(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	if c.route.bulk {
-		if err := a.countBulk(c); err != nil {
+		if err := c.countIn(a.opts.Bulk); err != nil {
 			return err
 		}
 	}
@@ -174,11 +168,6 @@ func (a *API) cutOff(c *call, err error) {
 }
 
 func (a *API) logTrouble(r *http.Request, err error, msg string) {
-	transport.LogFailure(a.opts.Log, r, err, r.Context().Err() != nil || isNetwork(err), msg)
-}
-
-// isNetwork reports whether the error is of the connection to the peer.
-func isNetwork(err error) bool {
-	var e net.Error
-	return errors.As(err, &e)
+	_, ofConnection := errors.AsType[net.Error](err)
+	transport.LogFailure(a.opts.Log, r, err, r.Context().Err() != nil || ofConnection, msg)
 }

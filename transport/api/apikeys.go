@@ -27,14 +27,9 @@ func keyRoutes() []route {
 }
 
 func (a *API) showKey(k *access.APIKey) shape.APIKey {
-	out := shape.APIKey{ID: k.ID.String(), Name: k.Name, Prefix: k.Prefix, Role: string(k.Role), Scopes: texts(k.Scopes), CreatedBy: k.CreatedBy,
-		CreatedAt: shape.Time(k.CreatedAt), ExpiresAt: maybe(k.ExpiresAt), LastUsedAt: maybe(k.LastUsedAt), RevokedAt: maybe(k.RevokedAt)}
-	out.ReadsPrivateRooms = k.ReadsPrivateRooms(a.opts.Clock.Now())
-	if k.ProjectID != nil {
-		id := k.ProjectID.String()
-		out.ProjectID = &id
-	}
-	return out
+	return shape.APIKey{ID: k.ID.String(), Name: k.Name, Prefix: k.Prefix, Role: string(k.Role), Scopes: texts(k.Scopes), CreatedBy: k.CreatedBy,
+		CreatedAt: shape.Time(k.CreatedAt), ExpiresAt: maybe(k.ExpiresAt), LastUsedAt: maybe(k.LastUsedAt), RevokedAt: maybe(k.RevokedAt),
+		ProjectID: maybeID(k.ProjectID), ReadsPrivateRooms: k.ReadsPrivateRooms(a.opts.Clock.Now())}
 }
 
 func (a *API) listKeys(c *call, q shape.APIKeysQuery) ([]shape.APIKey, error) {

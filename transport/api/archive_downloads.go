@@ -72,12 +72,8 @@ func (a *API) fetchSnapshotContents(c *call, in shape.SnapshotFetch) (out writte
 
 // auditDownload comes first, so that no file leaves without its entry.
 func (a *API) auditDownload(c *call, l *backups.Located, files int, bytes uint64) error {
-	entry, err := c.auditEntry("archive.snapshot.download", "daemon", l.Daemon.ID.String(), map[string]any{
+	return a.appendAudit(c.Context(), c, "archive.snapshot.download", "daemon", l.Daemon.ID.String(), map[string]any{
 		"path": archive.Clip(path.Join(l.Directory, l.File.GetPath()), 1024), "as_of": shape.Time(l.File.GetAsOf().AsTime()), "files": files, "bytes": bytes})
-	if err != nil {
-		return err
-	}
-	return a.Audit.Append(c.Context(), entry)
 }
 
 // download is an attachment whose headers go out with its first bytes, so that an error before them is an ordinary response.

@@ -146,6 +146,14 @@ func (a *API) getArchivePolicy(c *call) (shape.ArchivePolicy, error) {
 	return a.readArchivePolicy(c, c.PathValue("id"))
 }
 
+// changedPolicy returns the policy of the path, unless changing it failed.
+func (a *API) changedPolicy(c *call, err error) (shape.ArchivePolicy, error) {
+	if err != nil {
+		return shape.ArchivePolicy{}, err
+	}
+	return a.getArchivePolicy(c)
+}
+
 func (a *API) auditedPolicy(c *call, verb string, meta map[string]any) context.Context {
 	return a.audited(c, "archive.policy."+verb, "archive_policy", meta)
 }
@@ -187,10 +195,7 @@ func (a *API) replacePolicy(c *call, body deferred[shape.ArchivePolicyChange]) (
 		return out, err
 	}
 	ctx := a.auditedPolicy(c, "update", map[string]any{"rule": ruleForAudit(&rule)})
-	if err := a.Archive.Policies.Replace(ctx, c.PathValue("id"), rule, in.Confirm, c.who.ID); err != nil {
-		return out, err
-	}
-	return a.getArchivePolicy(c)
+	return a.changedPolicy(c, a.Archive.Policies.Replace(ctx, c.PathValue("id"), rule, in.Confirm, c.who.ID))
 }
 
 func (a *API) previewPolicy(c *call, body deferred[shape.ArchivePolicyChange]) (out shape.PolicyPlan, err error) {
@@ -217,29 +222,20 @@ func (a *API) enablePolicy(c *call, body deferred[shape.PolicyRevision]) (out sh
 		return out, err
 	}
 	ctx := a.auditedPolicy(c, "enable", map[string]any{"revision": in.Revision})
-	if err := a.Archive.Policies.Enable(ctx, c.PathValue("id"), in.Revision, c.who.ID); err != nil {
-		return out, err
-	}
-	return a.getArchivePolicy(c)
+	return a.changedPolicy(c, a.Archive.Policies.Enable(ctx, c.PathValue("id"), in.Revision, c.who.ID))
 }
 
 func (a *API) approveRefreshes(c *call, in shape.RefreshApproval) (out shape.ArchivePolicy, err error) {
 	const audited = 50 // more ids would not fit into an audit entry
 	ctx := a.auditedPolicy(c, "approve", map[string]any{"count": len(in.Previews), "previews": in.Previews[:min(len(in.Previews), audited)]})
-	if err := a.Archive.Policies.Approve(ctx, c.PathValue("id"), shape.IDs(in.Previews)); err != nil {
-		return out, err
-	}
-	return a.getArchivePolicy(c)
+	return a.changedPolicy(c, a.Archive.Policies.Approve(ctx, c.PathValue("id"), shape.IDs(in.Previews)))
 }
 
 type policyAction func(s *policy.Service, ctx context.Context, ref string) error
 
 func policyVerb(verb string, do policyAction) func(*API, *call, shape.NoFields) (shape.ArchivePolicy, error) {
 	return func(a *API, c *call, _ shape.NoFields) (out shape.ArchivePolicy, err error) {
-		if err := do(a.Archive.Policies, a.auditedPolicy(c, verb, nil), c.PathValue("id")); err != nil {
-			return out, err
-		}
-		return a.getArchivePolicy(c)
+		return a.changedPolicy(c, do(a.Archive.Policies, a.auditedPolicy(c, verb, nil), c.PathValue("id")))
 	}
 }
 

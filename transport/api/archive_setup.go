@@ -12,11 +12,7 @@ import (
 
 // showDaemonToken hands out what a new daemon needs. The audit row comes first: without it the token is not shown.
 func (a *API) showDaemonToken(c *call) (out shape.DaemonToken, err error) {
-	e, err := c.auditEntry("daemon.token.shown", "daemon", "all", nil)
-	if err != nil {
-		return out, err
-	}
-	if err := a.Audit.Append(c.Context(), e); err != nil {
+	if err := a.appendAudit(c.Context(), c, "daemon.token.shown", "daemon", "all", nil); err != nil {
 		return out, err
 	}
 	return shape.DaemonToken{Token: a.Archive.Token.Reveal()}, nil

@@ -26,14 +26,9 @@ func auditRoutes() []route {
 }
 
 func showAudit(r *audit.Record) shape.AuditEntry {
-	out := shape.AuditEntry{ID: r.ID().String(), UserID: r.UserID, Action: r.Action, TargetType: r.TargetType,
+	return shape.AuditEntry{ID: r.ID().String(), ProjectID: maybeID(r.ProjectID), UserID: r.UserID, Action: r.Action, TargetType: r.TargetType,
 		TargetID: r.TargetID, Result: r.Result, Outcome: r.Outcome, EventID: r.EventID.String(),
 		Metadata: raw(r.Metadata), SourceIP: r.SourceIP, UserAgent: r.UserAgent, OccurredAt: shape.Time(r.At)}
-	if r.ProjectID != nil {
-		id := r.ProjectID.String()
-		out.ProjectID = &id
-	}
-	return out
 }
 
 // listAudit serves one project's rows, or on the global route all of them and those without a project.
@@ -113,14 +108,19 @@ func (a *API) audited(c *call, action, targetType string, metadata map[string]an
 	})
 }
 
+// appendAudit writes the caller's audit row in a transaction of its own.
+func (a *API) appendAudit(ctx context.Context, c *call, action, targetType, target string, metadata map[string]any) error {
+	e, err := c.auditEntry(action, targetType, target, metadata)
+	if err != nil {
+		return err
+	}
+	return a.Audit.Append(ctx, e)
+}
+
 // recordAct writes the audit row of an act that is no transaction. The act is done: a row that cannot be written is
 // trouble for the log and not the answer.
 func (a *API) recordAct(c *call, action, targetType, target string, metadata map[string]any) {
-	e, err := c.auditEntry(action, targetType, target, metadata)
-	if err == nil {
-		err = a.Audit.Append(context.WithoutCancel(c.Context()), e)
-	}
-	if err != nil {
+	if err := a.appendAudit(context.WithoutCancel(c.Context()), c, action, targetType, target, metadata); err != nil {
 		a.logTrouble(c.Request, err, "audit row of "+action+" not written")
 	}
 }

@@ -1,8 +1,6 @@
 package api
 
 import (
-	"time"
-
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/rule"
@@ -49,8 +47,6 @@ func (c *call) ruleChange() (rule.Change, error) {
 	return in.Given(), checks.err()
 }
 
-func unlessZero(t time.Time) *shape.Time { return maybe(optional.Of(t)) }
-
 func showAutomation(r *rule.Shown) shape.AutomationRule {
 	state := "enabled"
 	if !r.IsEnabled {
@@ -59,15 +55,15 @@ func showAutomation(r *rule.Shown) shape.AutomationRule {
 		state = "stopped"
 	}
 	return shape.AutomationRule{ID: r.ID.String(), Definition: shape.RuleDefinition(r.Definition), Sentence: r.Sentence(), State: state,
-		StoppedAt: unlessZero(r.StoppedAt), StoppedReason: optional.Of(r.StoppedWhy), Strikes: r.Strikes, ActedLastHour: r.Acted,
-		LastRunAt: unlessZero(r.LastRunAt), MadeBy: r.MadeBy, MadeByName: r.MadeByName, Warnings: texts(r.Warnings),
+		StoppedAt: instant(r.StoppedAt), StoppedReason: optional.Of(r.StoppedWhy), Strikes: r.Strikes, ActedLastHour: r.Acted,
+		LastRunAt: instant(r.LastRunAt), MadeBy: r.MadeBy, MadeByName: r.MadeByName, Warnings: texts(r.Warnings),
 		CreatedAt: shape.Time(r.CreatedAt), UpdatedAt: shape.Time(r.UpdatedAt)}
 }
 
 func showRuleRun(u *rule.Run) shape.RuleRun {
 	return shape.RuleRun{ID: u.ID.String(), RuleID: idOrNull(u.RuleID), RuleName: u.RuleName, Action: u.Action, Engine: optional.Of(u.Engine),
 		Subject: u.Subject, Target: optional.Of(u.Target), Reason: u.Reason, State: u.State, Outcome: u.Outcome,
-		CommandID: idOrNull(u.CommandID), CreatedAt: shape.Time(u.CreatedAt), ActedAt: unlessZero(u.ActedAt), EndedAt: unlessZero(u.EndedAt)}
+		CommandID: idOrNull(u.CommandID), CreatedAt: shape.Time(u.CreatedAt), ActedAt: instant(u.ActedAt), EndedAt: instant(u.EndedAt)}
 }
 
 func (a *API) listAutomation(c *call) ([]shape.AutomationRule, error) {

@@ -82,9 +82,13 @@ func (a *API) verifyBackup(c *call, body deferred[shape.VerifyBackup]) (shape.Dr
 	if err != nil {
 		return shape.Drill{}, err
 	}
+	return a.drill(c, func(ctx context.Context) (backup.Drilled, error) { return a.Drill(ctx, path) })
+}
+
+func (a *API) drill(c *call, run func(context.Context) (backup.Drilled, error)) (shape.Drill, error) {
 	var found backup.Drilled
 	seconds, err := a.doUpkeep(c, func(ctx context.Context) (err error) {
-		found, err = a.Drill(ctx, path)
+		found, err = run(ctx)
 		return err
 	})
 	return DrillOf(found, seconds), err

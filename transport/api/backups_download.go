@@ -33,11 +33,8 @@ func (a *API) SendBackup(w http.ResponseWriter, r *http.Request, prove Proof, na
 		return err
 	}
 	defer done()
-	entry, err := d.call.auditEntry("backup.downloaded", "database", "signalbox", map[string]any{"path": f.Path, "size_bytes": f.Size})
-	if err != nil {
-		return err
-	}
-	if err := a.Audit.Append(r.Context(), entry); err != nil {
+	facts := map[string]any{"path": f.Path, "size_bytes": f.Size}
+	if err := a.appendAudit(r.Context(), d.call, "backup.downloaded", "database", "signalbox", facts); err != nil {
 		return err
 	}
 	w.Header().Set("Content-Type", "application/x-tar")

@@ -2,30 +2,20 @@ package api
 
 import (
 	"cmp"
-	"context"
 
 	"signalbox/appliance/kit/optional"
-	"signalbox/appliance/ops/backup"
 	"signalbox/appliance/ops/backup/offsite"
 	"signalbox/transport/api/shape"
 )
 
 func (a *API) verifyOffsiteBackup(c *call) (shape.Drill, error) {
-	var found backup.Drilled
-	seconds, err := a.doUpkeep(c, func(ctx context.Context) (err error) {
-		found, err = a.Offsite.Verify(ctx)
-		return err
-	})
-	return DrillOf(found, seconds), err
+	return a.drill(c, a.Offsite.Verify)
 }
 
 func (a *API) takeOver(c *call) (shape.TakeOver, error) {
 	from, err := a.TakeOver(c.Context(), func(from offsite.Owner) error {
-		e, err := c.auditEntry("backup.taken_over", "database", "signalbox", map[string]any{"from_host": from.Host, "from_id": from.ID})
-		if err != nil {
-			return err
-		}
-		return a.Audit.Append(c.Context(), e)
+		facts := map[string]any{"from_host": from.Host, "from_id": from.ID}
+		return a.appendAudit(c.Context(), c, "backup.taken_over", "database", "signalbox", facts)
 	})
 	return shape.TakeOver{FromHost: from.Host}, err
 }

@@ -65,7 +65,7 @@ func (a *API) listBrokers(c *call) (shape.Brokers, error) {
 }
 
 func (a *API) setBroker(c *call, in shape.SetBroker) (shape.Broker, error) {
-	if err := a.allowSending(c); err != nil {
+	if err := c.countIn(a.opts.ChannelTests); err != nil {
 		return shape.Broker{}, err
 	}
 	b, err := a.Brokers.Set(c.Context(), c.who, c.project, broker.Change{Engine: in.Engine, URL: secret.NewText(in.URL), CA: in.CA,

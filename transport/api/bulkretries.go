@@ -74,7 +74,7 @@ func (a *API) startBulkRetry(c *call, body deferred[shape.NewBulkRetry]) (out wr
 	}
 	req, err := bulkretry.ParseRequest(text)
 	if !req.DryRun { // a count is a search like any list
-		if err := a.countBulk(c); err != nil {
+		if err := c.countIn(a.opts.Bulk); err != nil {
 			return out, err
 		}
 	}

@@ -13,7 +13,6 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
-	"signalbox/appliance/proposal"
 	"signalbox/transport"
 )
 
@@ -25,8 +24,7 @@ type Proof func(context.Context) (access.Principal, error)
 type Client struct {
 	table func() clientTable // made at the first call, so that a start does not wait for it
 
-	proposals *proposal.Service
-	api       *API
+	api *API
 }
 
 type clientTable struct {

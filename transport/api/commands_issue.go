@@ -123,7 +123,7 @@ func (a *API) issueAny(c *call, body deferred[shape.NewCommand]) (out shape.Comm
 		return out, err
 	}
 	if spec, ok := action.Lookup(req.Action); ok && spec.Bulk {
-		if err := a.countBulk(c); err != nil {
+		if err := c.countIn(a.opts.Bulk); err != nil {
 			return out, err
 		}
 	}

@@ -51,13 +51,9 @@ func (c *call) showFire(f *fire.Fire) shape.Fire {
 		FiredAt: shape.Time(f.FiredAt), AckedAt: maybe(f.AckedAt), LatencyMS: f.LatencyMS, FinishedAt: maybe(f.FinishedAt),
 		ErrorCode: f.ErrorCode, ErrorMessage: f.ErrorMessage, Held: f.OnHold, Sent: f.Sent, Unconfirmed: f.Unconfirmed,
 		TaskID: f.TaskID, TaskState: f.TaskState, TaskLost: f.TaskLost,
-		TaskExpired: f.TaskExpired}
+		TaskExpired: f.TaskExpired, CommandID: maybeID(f.CommandID)}
 	if f.TaskError != nil && c.mayHere("tasks", false, access.Viewer) == nil {
 		out.TaskError = f.TaskError
-	}
-	if f.CommandID != nil {
-		id := f.CommandID.String()
-		out.CommandID = &id
 	}
 	return out
 }

@@ -150,12 +150,12 @@ func (c *call) mayHere(resource string, write bool, role access.Role) error {
 	return access.Authorize(c.who, resource, write, role, &c.project.ID)
 }
 
-// countBulk counts a bulk action of the client's address. The local admin socket has no address and no limit.
-func (a *API) countBulk(c *call) error {
-	if a.opts.Bulk == nil || transport.IsLocalAdmin(c.Context()) {
+// countIn counts an action of the client's address in a bucket, which may be nil. The local admin socket has no address and no limit.
+func (c *call) countIn(bucket *transport.RateBucket) error {
+	if bucket == nil || transport.IsLocalAdmin(c.Context()) {
 		return nil
 	}
-	return a.opts.Bulk.Allow(c.who.SourceIP)
+	return bucket.Allow(c.who.SourceIP)
 }
 
 // invalid is a validation error about one input.

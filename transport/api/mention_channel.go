@@ -55,7 +55,7 @@ func (a *API) deleteMentionChannel(c *actorCall) (none, error) {
 }
 
 func (a *API) testMentionChannel(c *actorCall) (out shape.Notification, err error) {
-	if err := a.allowSending(c.call); err != nil {
+	if err := c.countIn(a.opts.ChannelTests); err != nil {
 		return out, err
 	}
 	n, err := a.Notifications.TestUserChannel(c.ctx, c.who, c.by.No)

@@ -17,7 +17,6 @@ import (
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/rawjson"
 	"signalbox/appliance/notify"
-	"signalbox/transport"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
@@ -69,14 +68,10 @@ func notificationRoutes() []route {
 }
 
 func showNotification(n *notify.Notification) shape.Notification {
-	out := shape.Notification{ID: n.ID.String(), Trigger: string(n.Trigger), RuleName: n.RuleName, ChannelID: n.ChannelID.String(),
+	return shape.Notification{ID: n.ID.String(), Trigger: string(n.Trigger), RuleName: n.RuleName, ChannelID: n.ChannelID.String(),
 		ChannelName: n.ChannelName, Subject: n.Subject, Collected: n.Collected, State: string(n.State), Attempts: n.Attempts,
-		NextAttemptAt: maybe(n.NextAttemptAt), LastError: n.LastError, CreatedAt: shape.Time(n.CreatedAt), EndedAt: maybe(n.EndedAt)}
-	if n.RuleID != nil {
-		id := n.RuleID.String()
-		out.RuleID = &id
-	}
-	return out
+		NextAttemptAt: maybe(n.NextAttemptAt), LastError: n.LastError, CreatedAt: shape.Time(n.CreatedAt), EndedAt: maybe(n.EndedAt),
+		RuleID: maybeID(n.RuleID)}
 }
 
 func (a *API) listNotifications(c *call, q shape.NotificationsQuery) (paged[shape.Notification], error) {
@@ -118,13 +113,8 @@ func (a *API) redactNotification(c *call, n notify.Notification) (notify.Notific
 }
 
 func showChannel(c *notify.Channel) shape.Channel {
-	out := shape.Channel{ID: c.ID.String(), Name: c.Name, Kind: string(c.Kind), Target: c.Target, IsEnabled: c.IsEnabled,
-		IsFailing: c.IsFailing(), Failures: c.Failures, RetryAt: nil, CreatedAt: shape.Time(c.CreatedAt), UpdatedAt: shape.Time(c.UpdatedAt)}
-	if !c.RetryAt.IsZero() {
-		at := shape.Time(c.RetryAt)
-		out.RetryAt = &at
-	}
-	return out
+	return shape.Channel{ID: c.ID.String(), Name: c.Name, Kind: string(c.Kind), Target: c.Target, IsEnabled: c.IsEnabled,
+		IsFailing: c.IsFailing(), Failures: c.Failures, RetryAt: instant(c.RetryAt), CreatedAt: shape.Time(c.CreatedAt), UpdatedAt: shape.Time(c.UpdatedAt)}
 }
 
 func showMade(c *call, m *notify.Made) shape.MadeChannel {
@@ -213,14 +203,6 @@ func (a *API) deleteChannel(c *call) (none, error) {
 	return none{}, a.Notifications.DeleteChannel(c.Context(), c.who, c.project.No, c.id("id"))
 }
 
-// allowSending limits the messages that callers ask for. The local admin socket has no address and no limit.
-func (a *API) allowSending(c *call) error {
-	if a.opts.ChannelTests == nil || transport.IsLocalAdmin(c.Context()) {
-		return nil
-	}
-	return a.opts.ChannelTests.Allow(c.who.SourceIP)
-}
-
 func (a *API) sendThroughChannel(c *call, query deferred[shape.WaitQuery],
 	body deferred[shape.NewNotification]) (out shape.Notification, err error) {
 	in, checks := body.decode()
@@ -228,7 +210,7 @@ func (a *API) sendThroughChannel(c *call, query deferred[shape.WaitQuery],
 	if err := cmp.Or(checks.unreadable, err, checks.err()); err != nil {
 		return out, err
 	}
-	if err := a.allowSending(c); err != nil {
+	if err := c.countIn(a.opts.ChannelTests); err != nil {
 		return out, err
 	}
 	n, err := a.Notifications.Send(c.Context(), c.who, c.project, c.id("id"), in.Subject, in.Text)
@@ -242,7 +224,7 @@ func (a *API) sendThroughChannel(c *call, query deferred[shape.WaitQuery],
 
 // testChannel sends a real message.
 func (a *API) testChannel(c *call) (shape.Notification, error) {
-	if err := a.allowSending(c); err != nil {
+	if err := c.countIn(a.opts.ChannelTests); err != nil {
 		return shape.Notification{}, err
 	}
 	n, err := a.Notifications.SendTest(c.Context(), c.who, c.project, c.id("id"))

@@ -31,11 +31,7 @@ func (a *API) getPruning(*call) (shape.Pruning, error) {
 
 func (a *API) resumePruning(c *call) (shape.Pruning, error) {
 	err := a.Pruning.Resume(func(reason string) error {
-		e, err := c.auditEntry("pruning.resumed", "database", "signalbox", map[string]any{"reason": reason})
-		if err != nil {
-			return err
-		}
-		return a.Audit.Append(c.Context(), e)
+		return a.appendAudit(c.Context(), c, "pruning.resumed", "database", "signalbox", map[string]any{"reason": reason})
 	})
 	if err != nil {
 		return shape.Pruning{}, err

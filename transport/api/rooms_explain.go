@@ -9,16 +9,11 @@ import (
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/explain"
-	"signalbox/appliance/room/identity"
 	"signalbox/transport/api/shape"
 )
 
 // roomsResource is the resource of the scopes of the rooms plane.
 const roomsResource = "rooms"
-
-func agentPage(by room.Actor, after string) identity.AgentFilter {
-	return identity.AgentFilter{SeenBy: by, After: after, Limit: identity.MaxAgentPage}
-}
 
 func (a *API) getItem(c *actorCall) (out shape.Item, err error) {
 	item, r, err := a.roomOfItem(c.ctx, c.by, c.id("id"))

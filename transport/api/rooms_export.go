@@ -26,11 +26,8 @@ func (a *API) exportRoom(c *call) (out written[none], err error) {
 		return out, err
 	}
 	defer done()
-	entry, err := c.auditEntry("room.exported", "room", r.ID.String(), map[string]any{"name": r.Name, "head": r.LastPosition})
-	if err != nil {
-		return out, err
-	}
-	if err := a.Audit.Append(c.Context(), entry); err != nil {
+	facts := map[string]any{"name": r.Name, "head": r.LastPosition}
+	if err := a.appendAudit(c.Context(), c, "room.exported", "room", r.ID.String(), facts); err != nil {
 		return out, err
 	}
 	h := c.w.Header()

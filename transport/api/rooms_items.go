@@ -17,6 +17,7 @@ import (
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/directory"
 	"signalbox/appliance/room/explain"
+	"signalbox/appliance/room/identity"
 	"signalbox/appliance/room/reading"
 	"signalbox/appliance/room/timeline"
 	"signalbox/transport/api/shape"
@@ -248,7 +249,7 @@ func (a *API) streamItems(c *call, q shape.MessageStreamQuery) (out written[none
 func (a *API) eachRoomAgent(ctx context.Context, by room.Actor, fn func(*room.Agent) error) error {
 	var after string
 	for {
-		agents, more, err := a.Rooms.Identity.Agents(ctx, agentPage(by, after))
+		agents, more, err := a.Rooms.Identity.Agents(ctx, identity.AgentFilter{SeenBy: by, After: after, Limit: identity.MaxAgentPage})
 		if err != nil {
 			return err
 		}

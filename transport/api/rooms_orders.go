@@ -15,7 +15,7 @@ import (
 )
 
 func showOrder(o *timeline.Order) shape.Order {
-	out := shape.Order{ID: o.ID.String(), MessageID: o.MessageID.String(), ThreadID: o.ThreadID.String(),
+	return shape.Order{ID: o.ID.String(), ParentID: idOrNull(o.ParentID), MessageID: o.MessageID.String(), ThreadID: o.ThreadID.String(),
 		Agent:     shape.Named{ID: o.AgentID.String(), Name: o.AgentName},
 		Requester: shape.Sender{Kind: string(o.Requester.Kind), ID: o.Requester.ParticipantID(), Name: o.Requester.Name},
 		State:     string(o.State), Place: o.Place, Hold: string(o.Hold), Stopping: o.Stopping(), Unreachable: o.Unreachable,
@@ -23,10 +23,6 @@ func showOrder(o *timeline.Order) shape.Order {
 		Label: o.Label(), Summary: o.Sentence(), NextStep: o.NextStep(),
 		MayCancel: o.MayCancel, MayResume: o.MayResume, MayRepeat: o.MayRepeat,
 		CreatedAt: shape.Time(o.CreatedAt), StartedAt: maybe(optional.Of(o.StartedAt)), EndedAt: maybe(optional.Of(o.EndedAt))}
-	if o.ParentID != uuid.Nil {
-		out.ParentID = new(o.ParentID.String())
-	}
-	return out
 }
 
 // ordersOf returns each agent's latest order for the items, by item number.

@@ -23,7 +23,7 @@ func (c *Client) DecideProposal(ctx context.Context, prove Proof, roomID, id uui
 	if err := c.Call(ctx, prove, http.MethodGet, "/rooms/"+roomID.String()+"/messages?limit=1", nil, nil); err != nil {
 		return err // only those who can read the card decide it
 	}
-	p, err := c.proposals.Get(ctx, roomID, id)
+	p, err := c.api.Proposals.Get(ctx, roomID, id)
 	if err != nil {
 		return err
 	}
@@ -35,9 +35,9 @@ func (c *Client) DecideProposal(ctx context.Context, prove Proof, roomID, id uui
 		return err
 	}
 	if !approve {
-		return c.proposals.Decline(ctx, who, id)
+		return c.api.Proposals.Decline(ctx, who, id)
 	}
-	return c.proposals.Approve(ctx, who, p, func(ctx context.Context, covered *proposal.Proposal, key string) error {
+	return c.api.Proposals.Approve(ctx, who, p, func(ctx context.Context, covered *proposal.Proposal, key string) error {
 		path, body := proposedRequest(covered, key)
 		if err := c.Call(ctx, prove, http.MethodPost, path, body, nil); !fault.Is(err, fault.AgentOffline) {
 			return err

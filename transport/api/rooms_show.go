@@ -166,12 +166,8 @@ func (a *API) detail(ctx context.Context, by room.Actor, r *room.Room) (shape.Ro
 func showItem(roomID uuid.UUID, i *room.Item) shape.Item {
 	out := shape.Item{ID: i.ID.String(), RoomID: roomID.String(), Position: i.Position, Kind: string(i.Kind),
 		Sender: shape.Sender{Kind: string(i.SenderKind), ID: i.SenderID, Name: i.SenderName}, OnBehalfOf: optional.Of(i.OnBehalfOf), Body: i.Body,
-		Attachments: raw(i.Attachments), Automatic: i.Automatic, At: shape.Time(i.At),
+		Attachments: raw(i.Attachments), Automatic: i.Automatic, ThreadID: idOrNull(i.ThreadID), At: shape.Time(i.At),
 		EditedAt: maybe(optional.Of(i.EditedAt)), DeletedAt: maybe(optional.Of(i.DeletedAt)), Erasing: i.Erasing}
-	if i.ThreadID != uuid.Nil {
-		id := i.ThreadID.String()
-		out.ThreadID = &id
-	}
 	if out.Attachments == nil {
 		out.Attachments = json.RawMessage("[]")
 	}

@@ -79,12 +79,9 @@ func (a *API) unlinkSSO(c *call) (shape.Person, error) {
 
 // ShowSignIn is the shape of a session. The console uses it for the visitor's own, which need no right.
 func ShowSignIn(n *account.Session) shape.SignIn {
-	out := shape.SignIn{ID: n.ID.String(), Kind: string(n.Kind), Name: n.Name, Email: optional.Of(n.Email), SourceIP: n.SourceIP,
-		UserAgent: n.UserAgent, CreatedAt: shape.Time(n.CreatedAt), LastSeenAt: shape.Time(n.LastSeenAt), ExpiresAt: shape.Time(n.ExpiresAt)}
-	if n.OwnerID != uuid.Nil {
-		out.OwnerID = optional.Of(n.OwnerID.String())
-	}
-	return out
+	return shape.SignIn{ID: n.ID.String(), Kind: string(n.Kind), Name: n.Name, Email: optional.Of(n.Email), SourceIP: n.SourceIP,
+		UserAgent: n.UserAgent, CreatedAt: shape.Time(n.CreatedAt), LastSeenAt: shape.Time(n.LastSeenAt), ExpiresAt: shape.Time(n.ExpiresAt),
+		OwnerID: idOrNull(n.OwnerID)}
 }
 
 func (a *API) listSignIns(c *call, q shape.SessionsQuery) ([]shape.SignIn, error) {
@@ -97,15 +94,9 @@ func (a *API) endSignIn(c *call) (none, error) {
 }
 
 func showInvitation(l *account.Link) shape.Invitation {
-	out := shape.Invitation{ID: l.ID.String(), Email: l.Email, Role: optional.Of(string(l.Role)), ProjectSlug: optional.Of(l.Project),
-		RoomRole: string(l.RoomRole()), CreatedBy: l.MadeBy, CreatedByName: l.Maker(), CreatedAt: shape.Time(l.CreatedAt), ExpiresAt: shape.Time(l.ExpiresAt)}
-	if l.ProjectID != nil {
-		out.ProjectID = optional.Of(l.ProjectID.String())
-	}
-	if l.RoomID != uuid.Nil {
-		out.Room = &shape.Named{ID: l.RoomID.String(), Name: l.Room}
-	}
-	return out
+	return shape.Invitation{ID: l.ID.String(), Email: l.Email, Role: optional.Of(string(l.Role)), ProjectSlug: optional.Of(l.Project),
+		RoomRole: string(l.RoomRole()), CreatedBy: l.MadeBy, CreatedByName: l.Maker(), CreatedAt: shape.Time(l.CreatedAt), ExpiresAt: shape.Time(l.ExpiresAt),
+		ProjectID: maybeID(l.ProjectID), Room: showNamed(l.RoomID, l.Room)}
 }
 
 func (a *API) listInvitations(c *call) ([]shape.Invitation, error) {

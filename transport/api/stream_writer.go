@@ -127,8 +127,6 @@ func (s *stream) prove(ctx context.Context) error {
 		return nil
 	}
 	s.proved = now
-	if _, err := s.api.admit(s.call.route, s.call.WithContext(ctx)); err != nil {
-		return err
-	}
-	return nil
+	_, err := s.api.admit(s.call.route, s.call.WithContext(ctx))
+	return err
 }

@@ -77,11 +77,8 @@ func (a *API) getFailureTrends(c *call, query deferred[shape.FailureTrendsQuery]
 }
 
 func showWindow(w trend.Window) shape.TrendWindow {
-	out := shape.TrendWindow{From: shape.Time(w.From), Until: shape.Time(w.Until()), StepSeconds: int64(w.Step / time.Second)}
-	if !w.CountedSince.IsZero() {
-		out.CountedSince = maybe(&w.CountedSince)
-	}
-	return out
+	return shape.TrendWindow{From: shape.Time(w.From), Until: shape.Time(w.Until()), StepSeconds: int64(w.Step / time.Second),
+		CountedSince: instant(w.CountedSince)}
 }
 
 func showSeries(s *trend.Series, depths bool) shape.TrendSeries {

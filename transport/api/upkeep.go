@@ -80,11 +80,8 @@ func cleanBackupPath(path string) (string, error) {
 
 // recordBackup writes the audit row: a copy holds everything that was ever reported.
 func (a *API) recordBackup(c *call, out shape.Backup) error {
-	e, err := c.auditEntry("backup.created", "database", "signalbox", map[string]any{"path": out.Path, "size_bytes": out.SizeBytes})
-	if err != nil {
-		return err
-	}
-	return a.Audit.Append(context.WithoutCancel(c.Context()), e)
+	facts := map[string]any{"path": out.Path, "size_bytes": out.SizeBytes}
+	return a.appendAudit(context.WithoutCancel(c.Context()), c, "backup.created", "database", "signalbox", facts)
 }
 
 // checkDatabase reads the whole database and tells what is wrong with it.
