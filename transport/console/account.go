@@ -18,7 +18,7 @@ const twoFactorPath = "/account/two-factor"
 
 func accountRoutes() []route {
 	return []route{
-		show("/account", accountPage),
+		show("/account", about((*visit).me, accountPage)),
 		accountDialog("/account/password", changePasswordForm),
 		accountDialog(twoFactorPath, enableTwoFactorForm),
 		accountDialog("/account/two-factor/off", disableTwoFactorForm),
@@ -40,11 +40,7 @@ func (v *visit) accountTabs() []link {
 	return tabs
 }
 
-func accountPage(v *visit) (*page, error) {
-	me, err := v.me()
-	if err != nil {
-		return nil, err
-	}
+func accountPage(v *visit, me account.Visitor) (_ *page, err error) {
 	data := &struct {
 		account.Visitor
 		TwoFactor bool
@@ -95,11 +91,7 @@ func (v *visit) ownAccess() (roles []string) {
 
 // accountDialog is a change to a person's own account, which asks for their password.
 func accountDialog(path string, build func(*visit, account.Visitor) (*form, error)) route {
-	return dialog(path, func(v *visit) (*form, error) {
-		me, err := v.me()
-		if err != nil {
-			return nil, err
-		}
+	return dialog(path, about((*visit).me, func(v *visit, me account.Visitor) (*form, error) {
 		if me.Session.Kind != account.OfPerson {
 			return nil, account.ErrNoAccount
 		}
@@ -120,7 +112,7 @@ func accountDialog(path string, build func(*visit, account.Visitor) (*form, erro
 		f.Fields = append([]field{usernameField(me.Person.Email), {Name: "current_password", Label: "Current password", Kind: "password",
 			Autocomplete: "current-password", Required: true}}, f.Fields...)
 		return f, nil
-	})
+	}))
 }
 
 func changePasswordForm(v *visit, me account.Visitor) (*form, error) {

@@ -104,8 +104,6 @@ func unlinkUserForm(v *visit) (*form, error) {
 	route := path("people", v.PathValue("id"), "sso")
 	return &form{Title: "Unlink " + p.Name + " from single sign-on", Verb: "Unlink", Danger: true, Cancel: back, CLI: cli("users", "unlink", p.Email),
 		Text: []string{"This ends their single sign-on sessions and removes the roles that their groups gave."},
-		Do: func() (*page, error) {
-			return done(back, p.Name+" is unlinked."), v.call(http.MethodDelete, route, nil, nil)
-		},
+		Do:   v.sending(http.MethodDelete, route, done(back, p.Name+" is unlinked.")),
 	}, cmp.Or(err, v.need(http.MethodDelete, route))
 }

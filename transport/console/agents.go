@@ -83,7 +83,7 @@ type agentLoss struct {
 }
 
 func agentPage(v *visit) (*page, error) {
-	id, redirect, err := v.wholeIDInProject("agent")
+	id, redirect, err := v.wholeID(inProject("agent"))
 	if fault.Is(err, fault.NotFound) {
 		return v.revokedAgent(err)
 	}
@@ -189,7 +189,5 @@ func revokeAgentForm(v *visit) (*form, error) {
 	return &form{Title: "Revoke " + a.Name + "?", Verb: "Revoke agent", Danger: true, Confirm: a.Name,
 		Text:   []string{effect, "Its workers keep running, but no longer report here. What they have reported stays."},
 		Cancel: v.projectURL("agents", a.ID), CLI: v.cli("agents", "revoke", short(a.ID)),
-		Do: func() (*page, error) {
-			return done(v.projectURL("agents"), "Revoked "+a.Name+"."), v.call(http.MethodDelete, route, nil, nil)
-		}}, nil
+		Do: v.sending(http.MethodDelete, route, done(v.projectURL("agents"), "Revoked "+a.Name+"."))}, nil
 }

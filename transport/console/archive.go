@@ -40,9 +40,11 @@ func withArchive(serve handler) handler {
 // archiveStyle is for the pages with a tree or a chart.
 var archiveStyle = []string{"archive.css"}
 
-// wholeIDInArchive is wholeID for a job, daemon or route.
-func (v *visit) wholeIDInArchive(kind string) (id string, redirect *page, err error) {
-	return v.wholeID(apiQuery("/archive/resolve", shape.ArchiveResolveQuery{Kind: kind, Text: v.PathValue("id")}))
+// inArchive resolves a job, daemon or route.
+func inArchive(kind string) resolver {
+	return func(_ *visit, text string) string {
+		return apiQuery("/archive/resolve", shape.ArchiveResolveQuery{Kind: kind, Text: text})
+	}
 }
 
 // operates reports whether the visitor may act in the archive. All routes that its pages write to want the same right.

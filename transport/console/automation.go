@@ -18,12 +18,12 @@ func automationRoutes() []route {
 		show(base, automationPage),
 		show(base+"/preview", dryRunPage),
 		withPreview(base+"/new", newAutomationForm),
-		show(base+"/{id}", automationRulePage),
-		withPreview(base+"/{id}/edit", editAutomationForm),
+		show(base+"/{id}", about((*visit).automationRule, automationRulePage)),
+		withPreview(base+"/{id}/edit", about((*visit).automationToChange, editAutomationForm)),
 		act(base+"/{id}/enable", switchAutomation("enable", "disable")),
 		act(base+"/{id}/disable", switchAutomation("disable", "enable")),
 		act(base+"/{id}/reset", resetAutomation),
-		dialog(base+"/{id}/delete", deleteAutomationForm),
+		dialog(base+"/{id}/delete", about((*visit).automationToChange, deleteAutomationForm)),
 	}
 }
 
@@ -131,11 +131,7 @@ func (v *visit) automationRule() (r shape.AutomationRule, err error) {
 	return r, nil
 }
 
-func automationRulePage(v *visit) (*page, error) {
-	r, err := v.automationRule()
-	if err != nil {
-		return nil, err
-	}
+func automationRulePage(v *visit, r shape.AutomationRule) (*page, error) {
 	at := v.projectURL("automation", r.ID)
 	if r.ID != v.PathValue("id") {
 		return goTo(withQuery(at, v.URL.Query())), nil
@@ -188,15 +184,9 @@ func (v *visit) automationToChange() (r shape.AutomationRule, err error) {
 	return v.automationRule()
 }
 
-func deleteAutomationForm(v *visit) (*form, error) {
-	r, err := v.automationToChange()
-	if err != nil {
-		return nil, err
-	}
+func deleteAutomationForm(v *visit, r shape.AutomationRule) (*form, error) {
 	name := r.Definition.Name
 	return &form{Title: "Delete " + name + "?", Text: []string{"Its pending actions are skipped. Its past runs stay listed."},
 		Verb: "Delete rule", Danger: true, Cancel: v.projectURL("automation", r.ID), CLI: v.cli("rules", "delete", short(r.ID)),
-		Do: func() (*page, error) {
-			return done(v.projectURL("automation"), "Deleted "+name+"."), v.call(http.MethodDelete, v.api("rules", r.ID), nil, nil)
-		}}, nil
+		Do: v.sending(http.MethodDelete, v.api("rules", r.ID), done(v.projectURL("automation"), "Deleted "+name+"."))}, nil
 }

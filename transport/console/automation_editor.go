@@ -211,11 +211,7 @@ func newAutomationForm(v *visit) (*form, error) {
 	return f, nil
 }
 
-func editAutomationForm(v *visit) (*form, error) {
-	r, err := v.automationToChange()
-	if err != nil {
-		return nil, err
-	}
+func editAutomationForm(v *visit, r shape.AutomationRule) (*form, error) {
 	d := r.Definition
 	values, err := blanksOf(d)
 	if err != nil {

@@ -12,9 +12,9 @@ func batchRoutes() []route {
 	return []route{
 		show("/batches", batchesPage),
 		archiveDialog("/batches/new", newBatchForm),
-		show("/batches/{id}", batchPage),
-		archiveDialog("/batches/{id}/start", startBatchForm),
-		archiveDialog("/batches/{id}/cancel", cancelBatchForm),
+		show("/batches/{id}", aboutStored("/batches", batchPage)),
+		archiveDialog("/batches/{id}/start", aboutStored("/batches", startBatchForm)),
+		archiveDialog("/batches/{id}/cancel", aboutStored("/batches", cancelBatchForm)),
 		act("/batches/{id}/pause", changeBatch("pause", "The batch starts no more jobs and purges nothing. Running jobs continue.")),
 		act("/batches/{id}/resume", changeBatch("resume", "The batch is resumed.")),
 		act("/batches/{id}/move", changeBatch("move", "The order is changed.")),
@@ -113,11 +113,7 @@ func batchesPage(v *visit) (*page, error) {
 	return p, nil
 }
 
-func batchPage(v *visit) (*page, error) {
-	var b batchRow
-	if err := v.get(path("batches", v.PathValue("id")), &b); err != nil {
-		return nil, err
-	}
+func batchPage(v *visit, b batchRow) (*page, error) {
 	if b.ID != v.PathValue("id") {
 		return goTo(withQuery(v.url("batches", b.ID), v.URL.Query())), nil
 	}

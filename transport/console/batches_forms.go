@@ -89,11 +89,7 @@ func newBatchForm(v *visit) (*form, error) {
 	return f, nil
 }
 
-func startBatchForm(v *visit) (*form, error) {
-	var b batchRow
-	if err := v.get(path("batches", v.PathValue("id")), &b); err != nil {
-		return nil, err
-	}
+func startBatchForm(v *visit, b batchRow) (*form, error) {
 	ready := b.Counts["queued"]
 	f := &form{Title: "Start this batch?", Text: []string{sentence(b.Title), count(ready.Items, "item") + ", " + size(ready.Bytes) + ". Items with conflicts are left out."},
 		Verb: "Queue " + count(ready.Items, "item"), Cancel: v.url("batches", b.ID), CLI: cli("batches", "start", b.ID),
@@ -113,9 +109,7 @@ func startBatchForm(v *visit) (*form, error) {
 	return f, nil
 }
 
-func cancelBatchForm(v *visit) (*form, error) {
-	var b batchRow
-	err := v.get(path("batches", v.PathValue("id")), &b)
+func cancelBatchForm(v *visit, b batchRow) (*form, error) {
 	what, line := count(b.cancellable(), "item"), []any{"batches", "cancel", b.ID}
 	running := "Running jobs continue."
 	if item := v.value("item"); item != "" {
@@ -124,7 +118,7 @@ func cancelBatchForm(v *visit) (*form, error) {
 		running = "Running items keep their sources. What is in the trash already is purged unless you restore it."
 	}
 	return &form{Title: "Cancel " + what + "?", Text: []string{sentence(b.Title), running}, Verb: "Cancel " + what,
-		Cancel: v.url("batches", b.ID), CLI: cli(line...), Do: func() (*page, error) { return changeBatch("cancel", "Cancelled "+what+".")(v) }}, err
+		Cancel: v.url("batches", b.ID), CLI: cli(line...), Do: func() (*page, error) { return changeBatch("cancel", "Cancelled "+what+".")(v) }}, nil
 }
 
 func daemonLimitForm(v *visit) (*form, error) {

@@ -20,8 +20,8 @@ func bridgeRoutes() []route {
 		dialog("/bridges/{id}/rooms/{room}/unpair", managing(unpairForm)),
 		act("/bridges/{id}/enable", enableBridge(true)),
 		act("/bridges/{id}/disable", enableBridge(false)),
-		dialog("/bridges/{id}/agents/{agent}", allowBridgeForm),
-		dialog("/bridges/{id}/link", askingAgain(linkChatForm)),
+		dialog("/bridges/{id}/agents/{agent}", about((*visit).bridgeOfPath, allowBridgeForm)),
+		dialog("/bridges/{id}/link", askingAgain(about((*visit).bridgeOfPath, linkChatForm))),
 		act("/bridge-links/{id}/confirm", confirmChatLink),
 		act("/bridge-links/{id}/unlink", unlinkChat),
 	}
@@ -42,6 +42,8 @@ func (v *visit) bridge(id string) (shape.Bridge, error) {
 	}
 	return all[i], nil
 }
+
+func (v *visit) bridgeOfPath() (shape.Bridge, error) { return v.bridge(v.PathValue("id")) }
 
 type bridgeView struct {
 	shape.Bridge
@@ -89,11 +91,7 @@ func enableBridge(on bool) handler {
 	}
 }
 
-func linkChatForm(v *visit) (*form, error) {
-	b, err := v.bridge(v.PathValue("id"))
-	if err != nil {
-		return nil, err
-	}
+func linkChatForm(v *visit, b shape.Bridge) (*form, error) {
 	f := &form{Title: "Link your chat account", Verb: "Get a code", Cancel: v.url("bridges"),
 		Text: []string{"What your account writes on " + b.Name + " will count as written by you, so it can address your agents. " +
 			"You get a code to send in the chat, and then confirm here."}}
@@ -147,11 +145,7 @@ func (v *visit) agentBridges(a shape.RoomAgent) (out []agentBridge, err error) {
 	return out, err
 }
 
-func allowBridgeForm(v *visit) (*form, error) {
-	b, err := v.bridge(v.PathValue("id"))
-	if err != nil {
-		return nil, err
-	}
+func allowBridgeForm(v *visit, b shape.Bridge) (*form, error) {
 	var a shape.RoomAgent
 	if err := v.get(path("room-agents", v.PathValue("agent")), &a); err != nil {
 		return nil, err

@@ -17,11 +17,7 @@ func managing(build func(*visit, shape.Bridge) (*form, error)) func(*visit) (*fo
 		if !v.managesBridges() {
 			return nil, errManagesNoBridges
 		}
-		b, err := v.bridge(v.PathValue("id"))
-		if err != nil {
-			return nil, err
-		}
-		return build(v, b)
+		return about((*visit).bridgeOfPath, build)(v)
 	}
 }
 
@@ -176,9 +172,7 @@ func deleteBridgeForm(v *visit, b shape.Bridge) (*form, error) {
 		CLI: cli("bridges", "delete", b.Name),
 		Text: []string{"This unpairs " + count(len(b.Pairs), "room") + " and unlinks all its chat accounts. " + afterUnpairing(b.Waiting()),
 			"Its tokens stay valid until you revoke them at the chat service."}}
-	f.Do = func() (*page, error) {
-		return done(f.Cancel, "Bridge deleted."), v.call(http.MethodDelete, path("bridges", b.ID), nil, nil)
-	}
+	f.Do = v.sending(http.MethodDelete, path("bridges", b.ID), done(f.Cancel, "Bridge deleted."))
 	return f, nil
 }
 
@@ -190,8 +184,6 @@ func unpairForm(v *visit, b shape.Bridge) (*form, error) {
 	p := b.Pairs[i]
 	f := &form{Title: "Unpair " + p.Room.Name + " from " + p.Channel + "?", Verb: "Unpair", Danger: true, Cancel: v.url("bridges"),
 		CLI: cli("bridges", "unpair", b.Name, p.Room.ID), Text: []string{afterUnpairing(p.Waiting)}}
-	f.Do = func() (*page, error) {
-		return done(f.Cancel, "Room unpaired."), v.call(http.MethodDelete, path("bridges", b.ID, "rooms", p.Room.ID), nil, nil)
-	}
+	f.Do = v.sending(http.MethodDelete, path("bridges", b.ID, "rooms", p.Room.ID), done(f.Cancel, "Room unpaired."))
 	return f, nil
 }

@@ -10,13 +10,17 @@ import (
 	"signalbox/transport/api/shape"
 )
 
+func (v *visit) brokersToChange() (all shape.Brokers, err error) {
+	if err = v.need(http.MethodPost, v.api("brokers")); err == nil {
+		err = v.get(v.api("brokers"), &all)
+	}
+	return all, err
+}
+
 // brokerToChange returns the broker of the path.
 func (v *visit) brokerToChange() (shape.Broker, error) {
-	var all shape.Brokers
-	if err := v.need(http.MethodPost, v.api("brokers")); err != nil {
-		return shape.Broker{}, err
-	}
-	if err := v.get(v.api("brokers"), &all); err != nil {
+	all, err := v.brokersToChange()
+	if err != nil {
 		return shape.Broker{}, err
 	}
 	i := slices.IndexFunc(all.Items, func(b shape.Broker) bool { return b.ID == v.PathValue("id") })
@@ -26,14 +30,7 @@ func (v *visit) brokerToChange() (shape.Broker, error) {
 	return all.Items[i], nil
 }
 
-func newBrokerForm(v *visit) (*form, error) {
-	var all shape.Brokers
-	if err := v.need(http.MethodPost, v.api("brokers")); err != nil {
-		return nil, err
-	}
-	if err := v.get(v.api("brokers"), &all); err != nil {
-		return nil, err
-	}
+func newBrokerForm(v *visit, all shape.Brokers) (*form, error) {
 	var engines []option
 	for _, e := range engine.All() {
 		if !slices.ContainsFunc(all.Items, func(b shape.Broker) bool { return b.Engine == e.Name }) {
@@ -56,11 +53,7 @@ func newBrokerForm(v *visit) (*form, error) {
 	return f, nil
 }
 
-func editBrokerForm(v *visit) (*form, error) {
-	b, err := v.brokerToChange()
-	if err != nil {
-		return nil, err
-	}
+func editBrokerForm(v *visit, b shape.Broker) (*form, error) {
 	f := v.brokerForm(b, b.Events != nil, field{Name: "engine", Kind: "hidden", Value: b.Engine},
 		field{Help: "Leave empty to keep " + b.Target + " and its password.", Revision: revisionAt(b.UpdatedAt)})
 	f.Title, f.Verb = "Edit the "+b.Engine+" broker", "Save"
@@ -117,16 +110,10 @@ func (v *visit) saveBroker(was shape.Broker, chosen func(name string) bool) (*pa
 	return done(v.projectURL("queues"), "Connected to "+saved.Target+"."), err
 }
 
-func removeBrokerForm(v *visit) (*form, error) {
-	b, err := v.brokerToChange()
-	if err != nil {
-		return nil, err
-	}
+func removeBrokerForm(v *visit, b shape.Broker) (*form, error) {
 	f := &form{Title: "Remove the " + b.Engine + " broker?", Verb: "Remove broker", Danger: true, Cancel: v.projectURL("queues"),
 		Text: []string{"Signalbox stops reading " + b.Target + " and deletes its URL. Nothing in the broker changes."},
 		CLI:  v.cli("brokers", "remove", b.Engine)}
-	f.Do = func() (*page, error) {
-		return done(f.Cancel, "Removed "+b.Target+"."), v.call(http.MethodDelete, v.api("brokers", b.ID), nil, nil)
-	}
+	f.Do = v.sending(http.MethodDelete, v.api("brokers", b.ID), done(f.Cancel, "Removed "+b.Target+"."))
 	return f, nil
 }

@@ -16,7 +16,7 @@ func bulkRetryRoutes() []route {
 	return []route{
 		show("/p/{slug}/bulk-retries", bulkRetriesPage),
 		dialog("/p/{slug}/bulk-retries/new", retryMatchingForm),
-		show(one, bulkRetryPage),
+		showOne(one, inProject("command"), bulkRetryPage),
 		act(one+"/pause", steerBulkRetry("pause", "Paused. Tasks that are already on their way are still retried.")),
 		act(one+"/resume", steerBulkRetry("resume", "Resumed.")),
 		dialog(one+"/retry", retryFailedAgainForm),
@@ -137,11 +137,7 @@ func failedTabLabel(b shape.BulkRetry) string {
 	return "Not retried or unconfirmed"
 }
 
-func bulkRetryPage(v *visit) (*page, error) {
-	id, redirect, err := v.wholeIDInProject("command")
-	if redirect != nil || err != nil {
-		return redirect, err
-	}
+func bulkRetryPage(v *visit, id string) (_ *page, err error) {
 	var b shape.BulkRetry
 	at := v.api("bulk-retry-requests", id)
 	if err := v.get(at, &b); err != nil {
@@ -241,8 +237,6 @@ func cancelBulkRetryForm(v *visit) (*form, error) {
 	return &form{Title: "Cancel this bulk retry?", Verb: "Cancel the bulk retry", Danger: true, Cancel: back,
 		Text: []string{count(b.Waiting, "waiting task") + " will not be retried. Tasks that an agent has already taken still run."},
 		CLI:  v.cli("bulk-retries", "cancel", short(b.ID)),
-		Do: func() (*page, error) {
-			return done(back, "Cancelled the bulk retry."), v.call(http.MethodPost, at+"/cancel", nil, nil)
-		},
+		Do:   v.sending(http.MethodPost, at+"/cancel", done(back, "Cancelled the bulk retry.")),
 	}, nil
 }

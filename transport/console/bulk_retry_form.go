@@ -34,11 +34,7 @@ func retryMatchingForm(v *visit) (*form, error) {
 	return v.bulkRetryForm(chosen, about, back)
 }
 
-func retryFailureForm(v *visit) (*form, error) {
-	g, err := v.failureOfPath()
-	if err != nil {
-		return nil, err
-	}
+func retryFailureForm(v *visit, g shape.Failure) (*form, error) {
 	chosen, about := v.tasksOfFailure(g.ID), failureTitle(g)
 	if chosen.Has("time") {
 		about += ", in the selected period"

@@ -13,7 +13,11 @@ import (
 
 func commandRoutes() []route {
 	const base = "/p/{slug}/commands"
-	return []route{show(base, commandsPage), show(base+"/{id}", commandPage), dialog(base+"/{id}/cancel", cancelCommandForm)}
+	return []route{
+		show(base, commandsPage),
+		showOne(base+"/{id}", inProject("command"), commandPage),
+		dialog(base+"/{id}/cancel", cancelCommandForm),
+	}
 }
 
 var commandLabels = map[string]string{
@@ -94,11 +98,7 @@ func commandsPage(v *visit) (*page, error) {
 		CLI: v.cli(line...)}, nil
 }
 
-func commandPage(v *visit) (*page, error) {
-	id, redirect, err := v.wholeIDInProject("command")
-	if id == "" {
-		return redirect, err
-	}
+func commandPage(v *visit, id string) (_ *page, err error) {
 	var e shape.CommandExplanation
 	if err := v.get(v.api("commands", id, "explain"), &e); err != nil {
 		return nil, err
@@ -159,8 +159,6 @@ func cancelCommandForm(v *visit) (*form, error) {
 		return f, nil
 	}
 	f.Verb, f.Danger = "Cancel command", true
-	f.Do = func() (*page, error) {
-		return done(f.Cancel, "The command was cancelled."), v.call(http.MethodPost, route+"/cancel", nil, nil)
-	}
+	f.Do = v.sending(http.MethodPost, route+"/cancel", done(f.Cancel, "The command was cancelled."))
 	return f, nil
 }

@@ -10,10 +10,10 @@ func daemonRouteRoutes() []route {
 	return []route{
 		show("/routes", daemonRoutesPage),
 		archiveDialog("/routes/new", newRouteForm),
-		show("/routes/{id}", daemonRoutePage),
+		showOne("/routes/{id}", inArchive("route"), daemonRoutePage),
 		act("/routes/{id}/test", testRoute),
-		archiveDialog("/routes/{id}/limits", routeLimitsForm),
-		archiveDialog("/routes/{id}/remove", removeRouteForm),
+		archiveDialog("/routes/{id}/limits", aboutStored("/routes", routeLimitsForm)),
+		archiveDialog("/routes/{id}/remove", aboutStored("/routes", removeRouteForm)),
 	}
 }
 
@@ -51,11 +51,7 @@ func daemonRoutesPage(v *visit) (*page, error) {
 	return p, nil
 }
 
-func daemonRoutePage(v *visit) (*page, error) {
-	id, redirect, err := v.wholeIDInArchive("route")
-	if id == "" {
-		return redirect, err
-	}
+func daemonRoutePage(v *visit, id string) (*page, error) {
 	var r daemonRouteRow
 	if err := v.get(path("routes", id), &r); err != nil {
 		return nil, err

@@ -11,9 +11,7 @@ import (
 
 func routeLimitFields(r shape.Route) []field {
 	bandwidth := field{Name: "bandwidth", Label: "Bandwidth", Placeholder: "20MB", Help: "Per second, across all jobs of the route. Leave empty for no limit."}
-	if r.Bandwidth != nil {
-		bandwidth.Value = typedSize(*r.Bandwidth)
-	}
+	bandwidth.Value = typedSize(optional.Value(r.Bandwidth))
 	hours := hoursField("hours", "When transfers may run, by the target's clock.")
 	hours.Value = plain(r.Hours)
 	return []field{bandwidth, hours}
@@ -71,11 +69,7 @@ func newRouteForm(v *visit) (*form, error) {
 	return f, nil
 }
 
-func routeLimitsForm(v *visit) (*form, error) {
-	var r shape.Route
-	if err := v.get(path("routes", v.PathValue("id")), &r); err != nil {
-		return nil, err
-	}
+func routeLimitsForm(v *visit, r shape.Route) (*form, error) {
 	f := &form{Title: "Limits of " + r.Name, Text: []string{"Running transfers adjust once both daemons are online, without losing progress."},
 		Fields: routeLimitFields(r), Verb: "Save", Cancel: v.url("routes", r.ID), CLI: cli("routes", "set", r.ID, "--bandwidth", "20MB")}
 	edited := f.trackEdits(v)
@@ -96,12 +90,8 @@ func testRoute(v *visit) (*page, error) {
 	return done(v.url("routes", id), "The route is being tested."), v.call(http.MethodPost, path("routes", id, "test"), nil, nil)
 }
 
-func removeRouteForm(v *visit) (*form, error) {
-	var r shape.Route
-	err := v.get(path("routes", v.PathValue("id")), &r)
+func removeRouteForm(v *visit, r shape.Route) (*form, error) {
 	return &form{Title: "Remove " + r.Name + "?", Verb: "Remove route", Danger: true, Cancel: v.url("routes", r.ID), CLI: cli("routes", "remove", r.ID),
 		Text: []string{"Both daemons remove what they set up for it. No content is touched."},
-		Do: func() (*page, error) {
-			return done(v.url("routes"), "The route is removed."), v.call(http.MethodDelete, path("routes", r.ID), nil, nil)
-		}}, err
+		Do:   v.sending(http.MethodDelete, path("routes", r.ID), done(v.url("routes"), "The route is removed."))}, nil
 }

@@ -10,7 +10,11 @@ import (
 )
 
 func daemonRoutes() []route {
-	return []route{show("/daemons", daemonsPage), show("/daemons/{id}", daemonPage), act("/inventory", askDaemons)}
+	return []route{
+		show("/daemons", daemonsPage),
+		showOne("/daemons/{id}", inArchive("daemon"), daemonPage),
+		act("/inventory", askDaemons),
+	}
 }
 
 // askDaemon has a daemon report anew. An answer that takes long goes on, and reaches the page when it is there.
@@ -88,11 +92,7 @@ func (r resourceRow) Status() string {
 	return r.BackendState
 }
 
-func daemonPage(v *visit) (*page, error) {
-	id, redirect, err := v.wholeIDInArchive("daemon")
-	if id == "" {
-		return redirect, err
-	}
+func daemonPage(v *visit, id string) (_ *page, err error) {
 	var d struct {
 		shape.DaemonDetail
 		Roots     []storageRow

@@ -46,11 +46,7 @@ type failureTaskRow struct {
 	RetryLabel string
 }
 
-func failurePage(v *visit) (*page, error) {
-	id, redirect, err := v.wholeIDInProject("failure")
-	if redirect != nil || err != nil {
-		return redirect, err
-	}
+func failurePage(v *visit, id string) (*page, error) {
 	latest, _ := strconv.Atoi(v.value("latest"))
 	latest = min(max(latest, failureLatestStep), pageRows)
 	view := &failureView{Slug: v.project.Slug, Filters: v.filters(field{Name: "since"}, field{Name: "until"}),

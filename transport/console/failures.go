@@ -16,8 +16,8 @@ func failureRoutes() []route {
 	const one = "/p/{slug}/failures/{id}"
 	return []route{
 		show("/p/{slug}/failures", failuresPage),
-		show(one, failurePage),
-		dialog(one+"/retry", retryFailureForm),
+		showOne(one, inProject("failure"), failurePage),
+		dialog(one+"/retry", about((*visit).failureOfPath, retryFailureForm)),
 		act(one+"/resolve", changeFailure("resolve", "Resolved %s. It reopens if it happens again.")),
 		act(one+"/ignore", changeFailure("ignore", "Ignored %s. It is still counted, but nobody is notified.")),
 		act(one+"/reopen", changeFailure("reopen", "Reopened %s.")),
@@ -128,11 +128,7 @@ func (v *visit) failureStateActions(g shape.Failure) []action {
 var failureVerbs = map[failure.State]string{failure.Open: "reopen", failure.Resolved: "resolve", failure.Ignored: "ignore"}
 
 func changeFailure(verb, notice string) handler {
-	return func(v *visit) (*page, error) {
-		before, err := v.failureOfPath()
-		if err != nil {
-			return nil, err
-		}
+	return about((*visit).failureOfPath, func(v *visit, before shape.Failure) (*page, error) {
 		var after shape.ChangedFailure
 		if err := v.call(http.MethodPost, v.api("failures", before.ID, verb), nil, &after); err != nil {
 			return nil, err
@@ -147,7 +143,7 @@ func changeFailure(verb, notice string) handler {
 			p.withUndo(at + "/" + undo)
 		}
 		return p, nil
-	}
+	})
 }
 
 func (v *visit) failureOfPath() (g shape.Failure, err error) {

@@ -2,11 +2,7 @@ package console
 
 import "signalbox/transport/api/shape"
 
-func firePage(v *visit) (*page, error) {
-	id, redirect, err := v.wholeIDInProject("fire")
-	if id == "" {
-		return redirect, err
-	}
+func firePage(v *visit, id string) (_ *page, err error) {
 	var e shape.FireExplanation
 	if err := v.get(v.api("fires", id, "explain"), &e); err != nil {
 		return nil, err

@@ -8,11 +8,7 @@ import (
 )
 
 // folderSettingsForm has those fields of a backup's policy that say how much it keeps.
-func folderSettingsForm(v *visit) (*form, error) {
-	var p shape.ArchivePolicy
-	if err := v.get(v.policyPath(), &p); err != nil {
-		return nil, err
-	}
+func folderSettingsForm(v *visit, p shape.ArchivePolicy) (*form, error) {
 	f := &form{Title: "Settings of " + p.Name, Verb: "Save", Cancel: v.url("folders"),
 		Alternative: &link{Label: "All settings, such as ignored files", URL: v.url("policies", p.ID, "edit")}}
 	for _, x := range policyFields(p.Rule, nil) {

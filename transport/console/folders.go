@@ -15,7 +15,7 @@ func folderRoutes() []route {
 	return []route{
 		show("/folders", foldersPage),
 		dialog("/folders/new", askingAgain(newFolderForm)),
-		archiveDialog("/folders/{id}/settings", folderSettingsForm),
+		archiveDialog("/folders/{id}/settings", aboutStored("/archive/policies", folderSettingsForm)),
 		act("/folders/check", checkFolders),
 		{path: "/folders/progress", post: folderProgressPage},
 	}

@@ -43,6 +43,11 @@ type form struct {
 	hasConflict, isUnedited bool
 }
 
+// sending is the Do of a form that calls a route of the API without a body, and answers with next.
+func (v *visit) sending(method, path string, next *page) func() (*page, error) {
+	return func() (*page, error) { return next, v.call(method, path, nil, nil) }
+}
+
 // field is one input. With the name of the API's field it gets the API's errors.
 type field struct {
 	Name, Label, Help string

@@ -19,7 +19,7 @@ func invitationRoutes() []route {
 		show("/invitations", invitationsPage),
 		dialog("/invitations/new", askingAgain(inviteForm)),
 		dialog("/invitations/{id}/revoke", revokeInvitationForm),
-		dialog("/people/{id}/reset", askingAgain(resetLinkForm)),
+		dialog("/people/{id}/reset", askingAgain(aboutStored("/people", resetLinkForm))),
 	}
 }
 
@@ -93,19 +93,13 @@ func revokeInvitationForm(v *visit) (*form, error) {
 		if target := path("invitations", one.ID); one.ID == v.PathValue("id") {
 			return &form{Title: "Revoke invitation", Text: []string{"The link for " + one.Email + " stops working."},
 				Verb: "Revoke invitation", Danger: true, Cancel: v.url("invitations"), CLI: cli("invitations", "revoke", one.ID),
-				Do: func() (*page, error) {
-					return done(v.url("invitations"), "Invitation revoked."), v.call(http.MethodDelete, target, nil, nil)
-				}}, v.need(http.MethodDelete, target)
+				Do: v.sending(http.MethodDelete, target, done(v.url("invitations"), "Invitation revoked."))}, v.need(http.MethodDelete, target)
 		}
 	}
 	return nil, fault.New(fault.NotFound, "this invitation was accepted or revoked, or has expired")
 }
 
-func resetLinkForm(v *visit) (*form, error) {
-	var p shape.Person
-	if err := v.get(path("people", v.PathValue("id")), &p); err != nil {
-		return nil, err
-	}
+func resetLinkForm(v *visit, p shape.Person) (*form, error) {
 	target, back := path("people", p.ID, "password-link"), v.url("people", p.ID)
 	if err := v.need(http.MethodPost, target); err != nil {
 		return nil, err

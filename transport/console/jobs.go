@@ -14,9 +14,9 @@ func jobRoutes() []route {
 	return []route{
 		show("/jobs", jobsPage),
 		archiveDialog("/jobs/new", newJobForm),
-		show("/jobs/{id}", jobPage),
+		showOne("/jobs/{id}", inArchive("job"), jobPage),
 		act("/jobs/{id}/retry", retryJob),
-		archiveDialog("/jobs/{id}/{decision}", jobDecisionForm),
+		archiveDialog("/jobs/{id}/{decision}", aboutStored("/jobs", jobDecisionForm)),
 	}
 }
 
@@ -76,15 +76,13 @@ func (j jobRow) Purpose() string {
 }
 
 func jobsPage(v *visit) (*page, error) {
-	var daemons []shape.Daemon
-	if err := v.get("/daemons", &daemons); err != nil {
+	daemons, err := v.daemonChoices()
+	if err != nil {
 		return nil, err
 	}
 	daemon, state := oneOf("daemon", "Daemon"), oneOf("state", "State", "running", "waiting", "stalled", "completed", "failed", "cancelled")
 	state.Options = append(state.Options, option{Value: "manual", Label: "Held"})
-	for _, d := range daemons {
-		daemon.Options = append(daemon.Options, option{Value: d.ID, Label: d.Name})
-	}
+	daemon.Options = append(daemon.Options, daemons...)
 	onlyOpen := v.value("open") == "true"
 	if onlyOpen { // the API takes only one of the two
 		state = field{Name: "open", Kind: "hidden"}
@@ -185,11 +183,7 @@ func stepProof(evidence json.RawMessage) string {
 	return ""
 }
 
-func jobPage(v *visit) (*page, error) {
-	id, redirect, err := v.wholeIDInArchive("job")
-	if id == "" {
-		return redirect, err
-	}
+func jobPage(v *visit, id string) (*page, error) {
 	var j shape.JobDetail
 	if err := v.get(path("jobs", id), &j); err != nil {
 		return nil, err

@@ -138,11 +138,7 @@ func retryJob(v *visit) (*page, error) {
 	return done(v.url("jobs", id), "Retrying the job."), v.call(http.MethodPost, path("jobs", id, "retry"), shape.JobRetry{}, nil)
 }
 
-func jobDecisionForm(v *visit) (*form, error) {
-	var j shape.JobDetail
-	if err := v.get(path("jobs", v.PathValue("id")), &j); err != nil {
-		return nil, err
-	}
+func jobDecisionForm(v *visit, j shape.JobDetail) (*form, error) {
 	row, all := jobRow{j.Job}, jobDecisions(j)
 	i := slices.IndexFunc(all, func(d jobDecision) bool { return d.Name == v.PathValue("decision") })
 	if i < 0 {

@@ -73,10 +73,7 @@ func reviewKeysForm(v *visit) (*form, error) {
 	if v.who.ID != v.who.PersonID.String() {
 		return nil, account.ErrNoAccount
 	}
-	f := &form{Title: "Review your keys", Cancel: v.url("account"), CLI: cli("apikeys", "list")}
-	if next := v.wanted(); next != "" {
-		f.Cancel = next
-	}
+	f := &form{Title: "Review your keys", Cancel: cmp.Or(v.wanted(), v.url("account")), CLI: cli("apikeys", "list")}
 	revoke, err := v.offerKeys(f, v.who.ID)
 	if len(f.Fields) > 0 {
 		f.Verb, f.Danger = "Revoke selected keys", true

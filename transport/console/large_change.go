@@ -11,8 +11,8 @@ import (
 // The {id} is that of a policy, which is also that of its folder.
 func largeChangeRoutes() []route {
 	return []route{
-		show("/folders/{id}/large-change", largeChangePage),
-		act("/folders/{id}/large-change/restore", undoLargeChange),
+		show("/folders/{id}/large-change", about((*visit).heldChanges, largeChangePage)),
+		act("/folders/{id}/large-change/restore", about((*visit).heldChanges, undoLargeChange)),
 		archiveDialog("/folders/{id}/large-change/approve", approveChangeForm),
 	}
 }
@@ -52,11 +52,7 @@ type changeStep struct {
 }
 
 // largeChangePage proposes the state before the first step. Only the user knows which steps were theirs, and that one leaves no damage.
-func largeChangePage(v *visit) (*page, error) {
-	all, err := v.heldChanges()
-	if err != nil {
-		return nil, err
-	}
+func largeChangePage(v *visit, all []shape.HeldRefresh) (_ *page, err error) {
 	if len(all) == 0 {
 		return done(v.url("folders"), "That large change no longer waits for a decision."), nil
 	}
@@ -96,11 +92,7 @@ func largeChangePage(v *visit) (*page, error) {
 }
 
 // undoLargeChange refuses a page that was left open, because its button would take back all the work since.
-func undoLargeChange(v *visit) (*page, error) {
-	all, err := v.heldChanges()
-	if err != nil {
-		return nil, err
-	}
+func undoLargeChange(v *visit, all []shape.HeldRefresh) (*page, error) {
 	if !slices.ContainsFunc(all, func(h shape.HeldRefresh) bool {
 		return h.Path == v.lines("path") && slices.ContainsFunc(h.Steps, func(s shape.ChangeStep) bool { return exactTime(s.Before) == v.value("as_of") })
 	}) {

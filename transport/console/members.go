@@ -42,10 +42,8 @@ func membershipsAPI(slug string) string {
 
 // projectName falls back on the slug for a project that the visitor cannot open.
 func (v *visit) projectName(slug string) string {
-	for _, p := range v.projects {
-		if p.Slug == slug {
-			return p.Name
-		}
+	if p, ok := v.projectNamed(slug); ok {
+		return p.Name
 	}
 	return slug
 }

@@ -65,9 +65,8 @@ func (v *visit) mentionSettingsForm(f *form, kind string) (*form, error) {
 func mentionsOffForm(v *visit) (*form, error) {
 	return &form{Title: "Turn off mention notifications?", Verb: "Turn off", Danger: true, Cancel: v.url("mentions"),
 		Text: []string{"This deletes your channel's settings and the notifications that wait for it."},
-		Do: func() (*page, error) {
-			return done(v.url("mentions"), "Mention notifications are off."), v.call(http.MethodDelete, mentionChannelAPI, nil, nil)
-		}}, v.need(http.MethodDelete, mentionChannelAPI)
+		Do:   v.sending(http.MethodDelete, mentionChannelAPI, done(v.url("mentions"), "Mention notifications are off.")),
+	}, v.need(http.MethodDelete, mentionChannelAPI)
 }
 
 // testMentionChannel leads back to the page, which shows the outcome.

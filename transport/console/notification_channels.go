@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"encoding/json"
 	"net/http"
 	"slices"
@@ -130,11 +131,7 @@ func (s *notifySetup) channelOptions() (out []option) {
 	return out
 }
 
-func channelsPage(v *visit) (*page, error) {
-	s, err := v.notifySetup()
-	if err != nil {
-		return nil, err
-	}
+func channelsPage(v *visit, s *notifySetup) (*page, error) {
 	data := struct {
 		*notifySetup
 		Address shape.Address
@@ -154,11 +151,7 @@ func (v *visit) chooseChannelKind(text, next string) *form {
 	return &form{Title: "Add a channel", Text: []string{text}, View: "channel-kinds", Data: kinds, Cancel: v.projectURL("notifications", "channels")}
 }
 
-func newChannelForm(v *visit) (*form, error) {
-	s, err := v.notifySetupToChange()
-	if err != nil {
-		return nil, err
-	}
+func newChannelForm(v *visit, s *notifySetup) (*form, error) {
 	kind := v.value("kind")
 	settings := channelSettings(kind)
 	if settings == nil {
@@ -203,12 +196,9 @@ func (v *visit) saveChannel(method, at string, f *form, body any, bodySettings *
 	if err != nil {
 		return nil, err
 	}
-	next, text := f.Cancel, withWarnings("Saved "+c.Name+".", c.Warnings)
+	next, text := cmp.Or(v.wanted(), f.Cancel), withWarnings("Saved "+c.Name+".", c.Warnings)
 	if c.DefaultRule != nil {
 		text += " The rule " + c.DefaultRule.Name + " sends it everything that needs attention."
-	}
-	if v.c.local(v.value("next")) {
-		next = v.value("next")
 	}
 	if c.SigningSecret == nil {
 		return done(next, text), nil
@@ -229,15 +219,9 @@ func (v *visit) channelToChange() (channelRow, error) {
 	return channelRow{}, fault.New(fault.NotFound, "there is no such channel")
 }
 
-func editChannelForm(v *visit) (*form, error) {
-	c, err := v.channelToChange()
-	if err != nil {
-		return nil, err
-	}
-	enabled := field{Name: "is_enabled", Label: "Enabled", Kind: "checkbox", Help: "Disabling it marks its waiting messages as failed."}
-	if c.IsEnabled {
-		enabled.Value = "true"
-	}
+func editChannelForm(v *visit, c channelRow) (*form, error) {
+	enabled := field{Name: "is_enabled", Label: "Enabled", Kind: "checkbox", Value: tickedIf(c.IsEnabled),
+		Help: "Disabling it marks its waiting messages as failed."}
 	f := &form{Title: "Edit " + c.Name, View: "channel-editor", Data: c.Destination(), Verb: "Save channel",
 		Fields: []field{{Name: "name", Label: "Name", Value: c.Name, Required: true}, enabled},
 		Cancel: v.projectURL("notifications", "channels"), CLI: v.cli("notifications", "channels", "update", short(c.ID), "--name", c.Name)}
@@ -280,11 +264,7 @@ func unchangedIfEmpty(setting field) field {
 	return setting
 }
 
-func deleteChannelForm(v *visit) (*form, error) {
-	c, err := v.channelToChange()
-	if err != nil {
-		return nil, err
-	}
+func deleteChannelForm(v *visit, c channelRow) (*form, error) {
 	f := &form{Title: "Delete " + c.Name + "?", Text: []string{"This deletes the channel, its settings and all its messages, sent or waiting."},
 		Confirm: c.Name, Verb: "Delete channel", Danger: true, Cancel: v.projectURL("notifications", "channels"),
 		CLI: v.cli("notifications", "channels", "delete", c.Name)}
@@ -292,9 +272,7 @@ func deleteChannelForm(v *visit) (*form, error) {
 		f.Text = append(f.Text, count(c.Rules, "rule uses", "rules use")+
 			" it. Its default rule is deleted too, and any other rule that has no other channel will notify nobody.")
 	}
-	f.Do = func() (*page, error) {
-		return done(f.Cancel, "Deleted "+c.Name+"."), v.call(http.MethodDelete, v.api("notifications", "channels", c.ID), nil, nil)
-	}
+	f.Do = v.sending(http.MethodDelete, v.api("notifications", "channels", c.ID), done(f.Cancel, "Deleted "+c.Name+"."))
 	return f, nil
 }
 

@@ -55,11 +55,7 @@ func (r ruleRow) Silent() bool {
 	return !slices.ContainsFunc(r.To, func(c shape.Channel) bool { return c.IsEnabled })
 }
 
-func rulesPage(v *visit) (*page, error) {
-	s, err := v.notifySetup()
-	if err != nil {
-		return nil, err
-	}
+func rulesPage(v *visit, s *notifySetup) (*page, error) {
 	return v.notificationsTab(s, "rules", s, v.cli("notifications", "rules", "list"), s.AddRule), nil
 }
 
@@ -144,11 +140,7 @@ func (v *visit) saveRule(method, at string, chosen func(name string) bool) (*pag
 }
 
 // newRuleForm is filled in from the query: trigger, and task or pattern.
-func newRuleForm(v *visit) (*form, error) {
-	s, err := v.notifySetupToChange()
-	if err != nil {
-		return nil, err
-	}
+func newRuleForm(v *visit, s *notifySetup) (*form, error) {
 	if len(s.Channels) == 0 {
 		return v.chooseChannelKind("First, where should notifications go? The rule comes next.", withQuery(v.here(), v.URL.Query())), nil
 	}
@@ -210,9 +202,7 @@ func deleteRuleForm(v *visit) (*form, error) {
 	back := v.projectURL("notifications", "rules")
 	return &form{Title: "Delete " + r.Name + "?", Text: []string{"It will send no more notifications. Its past deliveries are kept."},
 		Verb: "Delete rule", Danger: true, Cancel: back, CLI: v.cli("notifications", "rules", "delete", r.Name),
-		Do: func() (*page, error) {
-			return done(back, "Deleted "+r.Name+"."), v.call(http.MethodDelete, v.api("notifications", "rules", r.ID), nil, nil)
-		}}, nil
+		Do: v.sending(http.MethodDelete, v.api("notifications", "rules", r.ID), done(back, "Deleted "+r.Name+"."))}, nil
 }
 
 func switchRule(verb, undo string) handler {

@@ -16,16 +16,16 @@ import (
 func notificationRoutes() []route {
 	const base = "/p/{slug}/notifications"
 	return []route{
-		show(base, deliveriesPage),
+		show(base, about((*visit).notifySetup, deliveriesPage)),
 		show(base+"/{id}", deliveryPage),
 		act(base+"/{id}/retry", retryDelivery),
-		show(base+"/channels", channelsPage),
-		dialog(base+"/channels/new", newChannelForm),
-		dialog(base+"/channels/{id}/edit", editChannelForm),
-		dialog(base+"/channels/{id}/delete", deleteChannelForm),
+		show(base+"/channels", about((*visit).notifySetup, channelsPage)),
+		dialog(base+"/channels/new", about((*visit).notifySetupToChange, newChannelForm)),
+		dialog(base+"/channels/{id}/edit", about((*visit).channelToChange, editChannelForm)),
+		dialog(base+"/channels/{id}/delete", about((*visit).channelToChange, deleteChannelForm)),
 		act(base+"/channels/{id}/test", testChannel),
-		show(base+"/rules", rulesPage),
-		dialog(base+"/rules/new", newRuleForm),
+		show(base+"/rules", about((*visit).notifySetup, rulesPage)),
+		dialog(base+"/rules/new", about((*visit).notifySetupToChange, newRuleForm)),
 		dialog(base+"/rules/{id}/edit", editRuleForm),
 		dialog(base+"/rules/{id}/delete", deleteRuleForm),
 		act(base+"/rules/{id}/enable", switchRule("enable", "disable")),
@@ -133,11 +133,7 @@ func (d deliveryRow) Title() string {
 	return capitalized(d.Subject)
 }
 
-func deliveriesPage(v *visit) (*page, error) {
-	s, err := v.notifySetup()
-	if err != nil {
-		return nil, err
-	}
+func deliveriesPage(v *visit, s *notifySetup) (*page, error) {
 	channel := oneOf("channel_id", "Channel")
 	channel.Options = append(channel.Options, s.channelOptions()...)
 	f := v.filters(field{Name: "state", Label: "State", Kind: "select", Options: deliveryStates}, channel)

@@ -15,7 +15,7 @@ import (
 func peopleRoutes() []route {
 	return []route{
 		show("/people", peoplePage),
-		show("/people/{id}", personPage),
+		showOne("/people/{id}", inRooms("person"), personPage),
 		dialog("/people/{id}/access", personAccessForm),
 		dialog("/people/{id}/rooms", personRoomsForm),
 		act("/people/{id}/promote", promoteGuest),
@@ -115,11 +115,7 @@ type personView struct {
 	Rooms          []shape.Room // that they are in and the visitor may know of
 }
 
-func personPage(v *visit) (*page, error) {
-	id, redirect, err := v.wholeID(apiQuery("/resolve", shape.ResolveNameQuery{Kind: "person", Text: v.PathValue("id")}))
-	if id == "" {
-		return redirect, err
-	}
+func personPage(v *visit, id string) (*page, error) {
 	var data personView
 	memberships, err := v.membershipsByPerson()
 	if err := cmp.Or(err, v.get(path("people", id), &data.Person)); err != nil {

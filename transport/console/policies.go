@@ -16,7 +16,7 @@ func policyRoutes() []route {
 		show("/policies/{id}", policyPage),
 		archiveDialog("/policies/{id}/edit", policyEditor),
 		archiveDialog("/policies/{id}/enable", enablePolicyForm),
-		archiveDialog("/policies/{id}/{decision}", policyDecisionForm),
+		archiveDialog("/policies/{id}/{decision}", aboutStored("/archive/policies", policyDecisionForm)),
 		act("/policies/{id}/dry-run", changePolicy("dry-run", "The daemons were rescanned, and the plan is up to date.")),
 		act("/policies/{id}/routes", policyRoutesAction),
 		act("/policies/{id}/disable", changePolicy("disable", "The policy queues no more jobs, and evicts and purges nothing. Running copies finish.")),
@@ -167,19 +167,13 @@ func enablePolicyForm(v *visit) (*form, error) {
 	return f, nil
 }
 
-func policyDecisionForm(v *visit) (*form, error) {
-	var p shape.ArchivePolicy
-	if err := v.get(v.policyPath(), &p); err != nil {
-		return nil, err
-	}
+func policyDecisionForm(v *visit, p shape.ArchivePolicy) (*form, error) {
 	decision := v.PathValue("decision")
 	f := &form{Danger: true, Cancel: v.url("policies", p.ID), CLI: cli("policies", decision, p.Name)}
 	switch decision {
 	case "remove":
 		f.Title, f.Verb, f.Text = "Remove "+p.Name+"?", "Remove policy", []string{"Copies stay, and what the policy has in the trash waits for your decision. The copies will no longer be maintained."}
-		f.Do = func() (*page, error) {
-			return done(v.url("policies"), "The policy is removed."), v.call(http.MethodDelete, v.policyPath(), nil, nil)
-		}
+		f.Do = v.sending(http.MethodDelete, v.policyPath(), done(v.url("policies"), "The policy is removed."))
 	case "forget":
 		f.Title, f.Verb = "Forget what "+p.Name+" has lost?", "Forget it"
 		f.Text = []string{"The policy stops tracking evicted content that has no intact copy left, and content that lacks a copy since the source dropped it. " +

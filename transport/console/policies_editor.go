@@ -87,20 +87,11 @@ func policyFields(r shape.PolicyRule, daemons []option) []field {
 		}
 		return typedSpan(seconds)
 	}
-	var g shape.PolicyGiveUp
-	if r.GiveUp != nil {
-		g = *r.GiveUp
-	}
-	ratio, retention, hours := "", "", hoursField("rule.hours", "Jobs start only during these hours.")
-	if g.Ratio != 0 {
-		ratio = plain(g.Ratio)
-	}
+	g := optional.Value(r.GiveUp)
+	ratio, limit := plain(optional.Of(g.Ratio)), plain(optional.Of(r.RefreshLimitPercent))
+	retention, hours := "", hoursField("rule.hours", "Jobs start only during these hours.")
 	if g.RetentionSeconds != nil {
 		retention = typedSpan(*g.RetentionSeconds)
-	}
-	limit := ""
-	if r.RefreshLimitPercent != 0 {
-		limit = plain(r.RefreshLimitPercent)
 	}
 	hours.Value, hours.Advanced = r.Hours, true
 	return slices.Concat([]field{{Name: "rule.source", Label: "Content of", Kind: "select", Options: daemons, Value: string(r.Source), Required: true}},

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"signalbox/appliance/archive/files/folder"
+	"signalbox/appliance/kit/optional"
 )
 
 // A browser turns each carriage return that is pasted into a text area into a line break. These find what is then left of the two
@@ -42,10 +43,7 @@ func typedPatterns(text string, before []string) (patterns []string, notice stri
 
 // Ignores are the patterns as a page shows them.
 func (p policyRow) Ignores() (shown []string) {
-	if p.Rule.Ignore == nil {
-		return nil
-	}
-	for _, pattern := range *p.Rule.Ignore {
+	for _, pattern := range optional.Value(p.Rule.Ignore) {
 		shown = append(shown, folder.ShowPattern(pattern))
 	}
 	return shown

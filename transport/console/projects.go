@@ -151,10 +151,8 @@ func archiveProjectForm(v *visit) (*form, error) {
 	return &form{Title: "Archive " + v.project.Name + "?", Verb: "Archive project", Danger: true, Cancel: v.url("projects"),
 		Text: []string{"Its agents are disconnected, its schedules stop and its pages close. You can restore it later."},
 		CLI:  cli("projects", "archive", v.project.Slug),
-		Do: func() (*page, error) {
-			return done(v.url("projects"), "Archived "+v.project.Name+".").withUndo(v.url("projects", v.project.Slug, "restore")),
-				v.call(http.MethodDelete, v.api(), nil, nil)
-		},
+		Do: v.sending(http.MethodDelete, v.api(),
+			done(v.url("projects"), "Archived "+v.project.Name+".").withUndo(v.url("projects", v.project.Slug, "restore"))),
 	}, v.need(http.MethodDelete, v.api())
 }
 

@@ -12,9 +12,13 @@ import (
 )
 
 func queueRoutes() []route {
-	return []route{show("/p/{slug}/queues", queuesPage), dialog("/p/{slug}/queues/{id}/purge", purgeQueueForm),
-		dialog("/p/{slug}/brokers/new", newBrokerForm), dialog("/p/{slug}/brokers/{id}/edit", editBrokerForm),
-		dialog("/p/{slug}/brokers/{id}/remove", removeBrokerForm)}
+	return []route{
+		show("/p/{slug}/queues", queuesPage),
+		dialog("/p/{slug}/queues/{id}/purge", purgeQueueForm),
+		dialog("/p/{slug}/brokers/new", about((*visit).brokersToChange, newBrokerForm)),
+		dialog("/p/{slug}/brokers/{id}/edit", about((*visit).brokerToChange, editBrokerForm)),
+		dialog("/p/{slug}/brokers/{id}/remove", about((*visit).brokerToChange, removeBrokerForm)),
+	}
 }
 
 type queueRow struct {

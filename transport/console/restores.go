@@ -104,7 +104,5 @@ func undoRestoreForm(v *visit) (*form, error) {
 	return &form{Title: "Undo the restore", Verb: "Undo", Cancel: v.url("restores", id),
 		Text: []string{"This changes the files in the directory: those that the restore replaced or removed come back, and those that it brought " +
 			"move to the trash, which is .archive-control/restores there."},
-		Do: func() (*page, error) {
-			return goTo(v.url("restores", id)), v.call(http.MethodPost, restoresRoute+path(id, "undo"), nil, nil)
-		}}, nil
+		Do: v.sending(http.MethodPost, restoresRoute+path(id, "undo"), goTo(v.url("restores", id)))}, nil
 }

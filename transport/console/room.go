@@ -17,9 +17,9 @@ const roomsBeside = 30
 
 func chatRoutes() []route {
 	return []route{
-		show("/rooms/{id}", roomPage),
-		show("/rooms/{id}/log", logPiece),
-		show("/rooms/{id}/orders", openOrdersPage),
+		showOne("/rooms/{id}", inRooms("room"), roomPage),
+		show("/rooms/{id}/log", about((*visit).room, logPiece)),
+		show("/rooms/{id}/orders", about((*visit).room, openOrdersPage)),
 		act("/rooms/{id}/orders/{order}/cancel", changeOrder("cancel")),
 		act("/rooms/{id}/orders/{order}/resume", changeOrder("resume")),
 		dialog("/rooms/{id}/orders/{order}/repeat", repeatOrderForm),
@@ -67,11 +67,7 @@ type roomView struct {
 	Panes []roomPane
 }
 
-func roomPage(v *visit) (*page, error) {
-	id, redirect, err := v.wholeID(apiQuery("/resolve", shape.ResolveNameQuery{Kind: "room", Text: v.PathValue("id")}))
-	if id == "" {
-		return redirect, err
-	}
+func roomPage(v *visit, id string) (_ *page, err error) {
 	var r roomView
 	if r.RoomDetail, err = v.room(); err != nil {
 		return nil, err

@@ -29,11 +29,7 @@ func watchRoomAgent(v *visit) (*page, error) {
 	return done(v.url("room-agents", id), "Saved."), v.call(http.MethodPatch, path("room-agents", id), patch, nil)
 }
 
-func rotateRoomAgentForm(v *visit) (*form, error) {
-	a, err := v.managedRoomAgent()
-	if err != nil {
-		return nil, err
-	}
+func rotateRoomAgentForm(v *visit, a shape.RoomAgentDetail) (*form, error) {
 	address, err := v.address()
 	if err != nil {
 		return nil, err
@@ -55,15 +51,9 @@ func rotateRoomAgentForm(v *visit) (*form, error) {
 		Cancel: v.url("room-agents", a.ID), CLI: cli("roomagents", "rotate", a.Name, "--out", a.Name+".env")}, nil
 }
 
-func deleteRoomAgentForm(v *visit) (*form, error) {
-	a, err := v.managedRoomAgent()
-	if err != nil {
-		return nil, err
-	}
+func deleteRoomAgentForm(v *visit, a shape.RoomAgentDetail) (*form, error) {
 	return &form{Title: "Delete " + a.Name + "?", Verb: "Delete agent", Danger: true, Confirm: a.Name,
 		Text:   []string{"Its key stops working and it leaves all its rooms. Its messages stay. This cannot be undone."},
 		Cancel: v.url("room-agents", a.ID), CLI: cli("roomagents", "delete", a.Name),
-		Do: func() (*page, error) {
-			return done(v.url("room-agents"), "Deleted "+a.Name+"."), v.call(http.MethodDelete, path("room-agents", a.ID), nil, nil)
-		}}, nil
+		Do: v.sending(http.MethodDelete, path("room-agents", a.ID), done(v.url("room-agents"), "Deleted "+a.Name+"."))}, nil
 }

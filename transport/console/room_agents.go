@@ -40,11 +40,7 @@ func roomAgentsPage(v *visit) (*page, error) {
 	return p, nil
 }
 
-func roomAgentPage(v *visit) (*page, error) {
-	id, redirect, err := v.wholeID(apiQuery("/resolve", shape.ResolveNameQuery{Kind: "room_agent", Text: v.PathValue("id")}))
-	if id == "" {
-		return redirect, err
-	}
+func roomAgentPage(v *visit, id string) (_ *page, err error) {
 	var a struct {
 		shape.RoomAgentDetail
 		Hears    []hearing

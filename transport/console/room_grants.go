@@ -71,9 +71,7 @@ func revokeGrantForm(v *visit) (*form, error) {
 		target, back := path("room-grants", g.ID), v.url("room-agents", g.Agent.ID)
 		return &form{Title: "Revoke grant", Verb: "Revoke grant", Danger: true, Cancel: back, CLI: cli("roomagents", "grants", "revoke", g.ID),
 			Text: []string{g.Agent.Name + " can no longer read " + g.Target() + " in " + g.RoomName() + ". What it has posted stays."},
-			Do: func() (*page, error) {
-				return done(back, "Grant revoked."), v.call(http.MethodDelete, target, nil, nil)
-			}}, v.need(http.MethodDelete, target)
+			Do:   v.sending(http.MethodDelete, target, done(back, "Grant revoked."))}, v.need(http.MethodDelete, target)
 	}
 	return nil, fault.New(fault.NotFound, "this grant has ended")
 }

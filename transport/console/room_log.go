@@ -87,11 +87,7 @@ type roomFile struct {
 }
 
 // logPiece answers the page's script; with "wait" only once there is something new.
-func logPiece(v *visit) (*page, error) {
-	r, err := v.room()
-	if err != nil {
-		return nil, err
-	}
+func logPiece(v *visit, r shape.RoomDetail) (*page, error) {
 	var wait shape.WaitQuery
 	if err := v.readQuery(&wait, "wait"); err != nil {
 		return nil, err

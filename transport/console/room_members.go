@@ -13,20 +13,16 @@ import (
 
 func roomMemberRoutes() []route {
 	return []route{
-		act("/rooms/{id}/join", joinRoom),
-		dialog("/rooms/{id}/people/new", addPeopleForm),
-		dialog("/rooms/{id}/people/{person}/remove", removePersonForm),
-		dialog("/rooms/{id}/agents/new", addAgentsForm),
+		act("/rooms/{id}/join", about((*visit).room, joinRoom)),
+		dialog("/rooms/{id}/people/new", about((*visit).roomToInviteTo, addPeopleForm)),
+		dialog("/rooms/{id}/people/{person}/remove", about((*visit).room, removePersonForm)),
+		dialog("/rooms/{id}/agents/new", about((*visit).roomToInviteTo, addAgentsForm)),
 		dialog("/rooms/{id}/agents/{agent}", memberAgentForm),
 		dialog("/rooms/{id}/agents/{agent}/remove", removeAgentForm),
 	}
 }
 
-func joinRoom(v *visit) (*page, error) {
-	r, err := v.room()
-	if err != nil {
-		return nil, err
-	}
+func joinRoom(v *visit, r shape.RoomDetail) (*page, error) {
 	return goTo(v.roomURL()), v.addToRoom(r.You.PersonID, false)
 }
 
@@ -35,11 +31,7 @@ func (v *visit) addToRoom(userID string, manager bool) error {
 }
 
 // addPeopleForm adds somebody who has an account at once, and makes a link for anybody else.
-func addPeopleForm(v *visit) (*form, error) {
-	r, err := v.roomIf(v.mayInvite)
-	if err != nil {
-		return nil, err
-	}
+func addPeopleForm(v *visit, r shape.RoomDetail) (*form, error) {
 	who := field{Name: "email", Label: "Email or name", Required: true, Help: "They need an account here. An admin can invite somebody new."}
 	mayInvite := r.You.Manages && v.may(http.MethodPost, "/people")
 	if mayInvite {
@@ -50,8 +42,7 @@ func addPeopleForm(v *visit) (*form, error) {
 		return nil, err
 	}
 	for _, p := range people {
-		if p.HasSignIn() && p.DisabledAt == nil && len(who.Options) < 200 &&
-			!slices.ContainsFunc(r.People, func(m shape.PersonMember) bool { return m.PersonID == p.ID }) {
+		if p.HasSignIn() && p.DisabledAt == nil && len(who.Options) < 200 && userIn(r, p.ID) == nil {
 			who.Options = append(who.Options, option{Value: p.Email})
 		}
 	}
@@ -90,16 +81,12 @@ func addPeopleForm(v *visit) (*form, error) {
 	return f, nil
 }
 
-func removePersonForm(v *visit) (*form, error) {
-	r, err := v.room()
-	if err != nil {
-		return nil, err
-	}
-	i := slices.IndexFunc(r.People, func(m shape.PersonMember) bool { return m.PersonID == v.PathValue("person") })
-	if i < 0 {
+func removePersonForm(v *visit, r shape.RoomDetail) (*form, error) {
+	m := userIn(r, v.PathValue("person"))
+	if m == nil {
 		return nil, fault.New(fault.NotFound, "this user is not in the room")
 	}
-	m, target := r.People[i], v.roomAPI("people", r.People[i].PersonID)
+	target := v.roomAPI("people", m.PersonID)
 	f := &form{Title: "Remove " + m.Name, Verb: "Remove from " + r.Name, Danger: true, Cancel: v.roomURL("settings"),
 		Text: append([]string{"They can no longer read or write here. Their messages are kept."}, r.Bridge.RemovalWarnings()...)}
 	then := done(v.roomURL("settings"), m.Name+" was removed.")
@@ -107,15 +94,11 @@ func removePersonForm(v *visit) (*form, error) {
 		f.Title, f.Verb, f.Text = "Leave "+r.Name, "Leave the room", []string{"Your messages are kept. To rejoin, you may need somebody to add you."}
 		then = done(v.url("rooms"), "You left "+r.Name+".")
 	}
-	f.Do = func() (*page, error) { return then, v.call(http.MethodDelete, target, nil, nil) }
+	f.Do = v.sending(http.MethodDelete, target, then)
 	return f, v.need(http.MethodDelete, target)
 }
 
-func addAgentsForm(v *visit) (*form, error) {
-	r, err := v.roomIf(v.mayInvite)
-	if err != nil {
-		return nil, err
-	}
+func addAgentsForm(v *visit, r shape.RoomDetail) (*form, error) {
 	var all []shape.RoomAgent
 	if err := v.get("/room-agents", &all); err != nil {
 		return nil, err
@@ -178,7 +161,5 @@ func removeAgentForm(v *visit) (*form, error) {
 	m, err := v.memberToChange()
 	return &form{Title: "Remove " + m.Name, Verb: "Remove from the room", Danger: true, Cancel: v.roomURL("settings"),
 		Text: []string{"It no longer gets this room's messages, including queued ones. Its own messages are kept."},
-		Do: func() (*page, error) {
-			return done(v.roomURL("settings"), m.Name+" was removed."), v.call(http.MethodDelete, v.roomAPI("agents", m.AgentID), nil, nil)
-		}}, err
+		Do:   v.sending(http.MethodDelete, v.roomAPI("agents", m.AgentID), done(v.roomURL("settings"), m.Name+" was removed."))}, err
 }

@@ -59,9 +59,7 @@ func repeatOrderForm(v *visit) (*form, error) {
 	}
 	back := atPosition(query(v.roomURL(), "thread", v.value("thread")), o.Position)
 	return &form{Title: "Ask " + o.Agent.Name + " again?", Verb: "Run again", Cancel: back, Text: []string{"“" + excerpt(o.Excerpt) + "”", o.Summary},
-		Do: func() (*page, error) {
-			return goTo(back), v.call(http.MethodPost, path("room-orders", o.ID, "repeat"), nil, nil)
-		}}, nil
+		Do: v.sending(http.MethodPost, path("room-orders", o.ID, "repeat"), goTo(back))}, nil
 }
 
 type orderRow struct {
@@ -70,26 +68,16 @@ type orderRow struct {
 	Line orderLine
 }
 
-func openOrdersPage(v *visit) (*page, error) {
-	r, err := v.room()
-	if err != nil {
-		return nil, err
-	}
+func openOrdersPage(v *visit, r shape.RoomDetail) (*page, error) {
 	var orders shape.Page[shape.OrderDetail]
 	if err := v.get(firstRows(v.roomAPI("orders"), shape.OrdersQuery{Cursor: shape.UUID(v.value("cursor"))}, pageRows), &orders); err != nil {
 		return nil, err
 	}
-	var rows list[orderRow]
-	if v.value("cursor") != "" {
-		rows.First = v.hereWith()
-	}
-	if orders.NextCursor != nil {
-		rows.Next = v.hereWith("cursor", *orders.NextCursor)
-	}
+	var rows []orderRow
 	for _, o := range orders.Items {
 		url := atPosition(query(v.roomURL(), "thread", o.ThreadID), o.Position)
-		rows.Items = append(rows.Items, orderRow{OrderDetail: o, URL: url, Line: v.orderLine(o.Order)})
+		rows = append(rows, orderRow{OrderDetail: o, URL: url, Line: v.orderLine(o.Order)})
 	}
-	return &page{View: "room-orders", Data: rows, Title: "Open orders", Live: true, CLI: cli("rooms", "orders", r.ID),
+	return &page{View: "room-orders", Data: pageUpTo(v, rows, orders.NextCursor), Title: "Open orders", Live: true, CLI: cli("rooms", "orders", r.ID),
 		Crumbs: []link{{Label: "Rooms", URL: v.url("rooms")}, {Label: r.Name, URL: v.roomURL()}}}, nil
 }

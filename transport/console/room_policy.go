@@ -58,11 +58,7 @@ func policyChoice(p *room.Policy) (choice string, people, agents []string) {
 	return "chosen", r.Users.IDs, r.Agents.IDs
 }
 
-func policyForm(v *visit) (*form, error) {
-	a, err := v.managedRoomAgent()
-	if err != nil {
-		return nil, err
-	}
+func policyForm(v *visit, a shape.RoomAgentDetail) (_ *form, err error) {
 	var now *room.Policy
 	rules := ""
 	if a.Addressable != "everybody" || a.ExceptGuests || len(a.PolicyWarnings) > 0 {

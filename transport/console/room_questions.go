@@ -38,11 +38,7 @@ func answerQuestion(approve bool) handler {
 	}
 }
 
-func approversForm(v *visit) (*form, error) {
-	var a shape.RoomAgentDetail
-	if err := v.get(path("room-agents", v.PathValue("id")), &a); err != nil {
-		return nil, err
-	}
+func approversForm(v *visit, a shape.RoomAgentDetail) (*form, error) {
 	target := path("room-agents", a.ID, "approvers")
 	var now shape.Approvers
 	if err := v.get(target, &now); err != nil {

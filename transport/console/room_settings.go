@@ -13,9 +13,9 @@ import (
 func roomSettingRoutes() []route {
 	return []route{
 		dialog("/rooms/new", newRoomForm),
-		show("/rooms/{id}/settings", roomSettingsPage),
+		show("/rooms/{id}/settings", about((*visit).room, roomSettingsPage)),
 		dialog("/rooms/{id}/edit", editRoomForm),
-		dialog("/rooms/{id}/delete", deleteRoomForm),
+		dialog("/rooms/{id}/delete", about((*visit).room, deleteRoomForm)),
 		act("/rooms/{id}/archive", func(v *visit) (*page, error) {
 			return done(v.roomURL("settings"), "Room archived.").withUndo(v.roomURL("unarchive")), v.call(http.MethodPost, v.roomAPI("archive"), nil, nil)
 		}),
@@ -24,7 +24,7 @@ func roomSettingRoutes() []route {
 		}),
 		show("/rooms/{id}/export", func(v *visit) (*page, error) { return v.pass(v.roomAPI("export")) }),
 		dialog("/rooms/{id}/role", roleForm),
-		dialog("/rooms/{id}/role/delete", deleteRoleForm),
+		dialog("/rooms/{id}/role/delete", about((*visit).roomToChange, deleteRoleForm)),
 	}
 }
 
@@ -35,11 +35,7 @@ type agentSetting struct {
 	MayPolicy bool
 }
 
-func roomSettingsPage(v *visit) (*page, error) {
-	r, err := v.room()
-	if err != nil {
-		return nil, err
-	}
+func roomSettingsPage(v *visit, r shape.RoomDetail) (*page, error) {
 	data := struct {
 		shape.RoomDetail
 		Agents               []agentSetting
@@ -121,6 +117,8 @@ func newRoomForm(v *visit) (*form, error) {
 // roomToChange is the room of the path, for a dialog that changes it.
 func (v *visit) roomToChange() (shape.RoomDetail, error) { return v.roomIf(v.mayChange) }
 
+func (v *visit) roomToInviteTo() (shape.RoomDetail, error) { return v.roomIf(v.mayInvite) }
+
 func (v *visit) roomIf(may func(shape.RoomDetail) bool) (shape.RoomDetail, error) {
 	r, err := v.room()
 	switch {
@@ -158,16 +156,10 @@ func editRoomForm(v *visit) (*form, error) {
 	return f, err
 }
 
-func deleteRoomForm(v *visit) (*form, error) {
-	r, err := v.room()
-	if err != nil {
-		return nil, err
-	}
+func deleteRoomForm(v *visit, r shape.RoomDetail) (*form, error) {
 	return &form{Title: "Delete " + r.Name, Verb: "Delete room", Danger: true, Confirm: r.Name, Cancel: v.roomURL("settings"),
 		Text: []string{"All its messages and files are permanently deleted. To keep them, archive the room instead."}, CLI: cli("rooms", "delete", r.ID),
-		Do: func() (*page, error) {
-			return done(v.url("rooms"), "Room deleted."), v.call(http.MethodDelete, v.roomAPI(), nil, nil)
-		}}, v.need(http.MethodDelete, v.roomAPI())
+		Do: v.sending(http.MethodDelete, v.roomAPI(), done(v.url("rooms"), "Room deleted."))}, v.need(http.MethodDelete, v.roomAPI())
 }
 
 // namedRole finds the role that the query names. Names may hold what a proxy would decode in a path.
@@ -209,15 +201,9 @@ func roleForm(v *visit) (*form, error) {
 	return f, err
 }
 
-func deleteRoleForm(v *visit) (*form, error) {
-	r, err := v.roomToChange()
-	if err != nil {
-		return nil, err
-	}
+func deleteRoleForm(v *visit, r shape.RoomDetail) (*form, error) {
 	role, err := v.namedRole(r)
 	return &form{Title: "Delete the role " + role.Name, Verb: "Delete role", Danger: true, Cancel: v.roomURL("settings"),
 		Text: []string{"Its instructions are deleted, and whoever holds it loses it."},
-		Do: func() (*page, error) {
-			return done(v.roomURL("settings"), "Role deleted."), v.call(http.MethodDelete, v.roomAPI("roles", role.Name), nil, nil)
-		}}, err
+		Do:   v.sending(http.MethodDelete, v.roomAPI("roles", role.Name), done(v.roomURL("settings"), "Role deleted."))}, err
 }

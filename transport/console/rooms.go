@@ -11,12 +11,12 @@ func roomRoutes() []route {
 	return slices.Concat(chatRoutes(), roomSettingRoutes(), roomMemberRoutes(), directChatRoutes(), messageRoutes(), []route{
 		show("/rooms", roomsPage),
 		show("/room-agents", roomAgentsPage),
-		show("/room-agents/{id}", roomAgentPage),
-		dialog("/room-agents/{id}/policy", policyForm),
+		showOne("/room-agents/{id}", inRooms("room_agent"), roomAgentPage),
+		dialog("/room-agents/{id}/policy", about((*visit).managedRoomAgent, policyForm)),
 		act("/room-agents/{id}/watch", watchRoomAgent),
-		dialog("/room-agents/{id}/rotate", askingAgain(rotateRoomAgentForm)),
-		dialog("/room-agents/{id}/delete", deleteRoomAgentForm),
-		dialog("/room-agents/{id}/approvers", approversForm),
+		dialog("/room-agents/{id}/rotate", askingAgain(about((*visit).managedRoomAgent, rotateRoomAgentForm))),
+		dialog("/room-agents/{id}/delete", about((*visit).managedRoomAgent, deleteRoomAgentForm)),
+		dialog("/room-agents/{id}/approvers", aboutStored("/room-agents", approversForm)),
 		dialog("/room-agents/{id}/grant", grantForm),
 		dialog("/room-grants/{id}/revoke", revokeGrantForm),
 	})

@@ -57,6 +57,36 @@ func show(path string, get handler) route { return route{path: path, get: get} }
 // act is a button that acts at once: for what is harmless or can be undone.
 func act(path string, post handler) route { return route{path: path, post: once(post)} }
 
+// showOne is the page of the thing with the path's {id}. A name or the beginning of an id leads to the page's one URL.
+func showOne(path string, resolve resolver, get func(v *visit, id string) (*page, error)) route {
+	return show(path, func(v *visit) (*page, error) {
+		id, redirect, err := v.wholeID(resolve)
+		if id == "" {
+			return redirect, err
+		}
+		return get(v, id)
+	})
+}
+
+// about makes a page or a form once read has found what it is about.
+func about[T, R any](read func(*visit) (T, error), build func(*visit, T) (*R, error)) func(*visit) (*R, error) {
+	return func(v *visit) (*R, error) {
+		subject, err := read(v)
+		if err != nil {
+			return nil, err
+		}
+		return build(v, subject)
+	}
+}
+
+// aboutStored is about for what the API has below a collection, under the path's {id}.
+func aboutStored[T, R any](collection string, build func(*visit, T) (*R, error)) func(*visit) (*R, error) {
+	return about(func(v *visit) (subject T, err error) {
+		err = v.get(collection+path(v.PathValue("id")), &subject)
+		return subject, err
+	}, build)
+}
+
 // forAnybody lets visitors in who have not signed in.
 func (rt route) forAnybody() route {
 	rt.open = true

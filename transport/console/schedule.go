@@ -30,11 +30,7 @@ func labelOf(choices []option, value string) string {
 	return words(value)
 }
 
-func schedulePage(v *visit) (*page, error) {
-	id, redirect, err := v.wholeIDInProject("schedule")
-	if redirect != nil || err != nil {
-		return redirect, err
-	}
+func schedulePage(v *visit, id string) (_ *page, err error) {
 	var s shape.ScheduleDetail
 	if err := v.get(v.api("schedules", id), &s); err != nil {
 		return nil, err
@@ -154,11 +150,7 @@ func switchSchedule(verb, undo string) handler {
 	}
 }
 
-func runScheduleForm(v *visit) (*form, error) {
-	s, err := v.scheduleToChange()
-	if err != nil {
-		return nil, err
-	}
+func runScheduleForm(v *visit, s shape.Schedule) (*form, error) {
 	var detail shape.ScheduleDetail
 	if err := v.get(v.api("schedules", s.ID), &detail); err != nil {
 		return nil, err
@@ -179,11 +171,7 @@ func runScheduleForm(v *visit) (*form, error) {
 		}}, nil
 }
 
-func deleteScheduleForm(v *visit) (*form, error) {
-	s, err := v.scheduleToChange()
-	if err != nil {
-		return nil, err
-	}
+func deleteScheduleForm(v *visit, s shape.Schedule) (*form, error) {
 	f := &form{Title: "Delete " + s.Name + "?", Confirm: s.Name, Verb: "Delete schedule", Danger: true,
 		Text: []string{"This deletes the schedule, its run history and any runs that are waiting. To keep them, disable it instead.",
 			"A run that was sent to an agent already may still run."},

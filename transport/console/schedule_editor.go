@@ -162,6 +162,10 @@ func editableJSON(raw json.RawMessage) string {
 	if text = strings.TrimSpace(text); err != nil || text == "null" || text == "[]" || text == "{}" {
 		return ""
 	}
+	return escapeUnprintable(text)
+}
+
+func escapeUnprintable(text string) string {
 	var b strings.Builder
 	for _, r := range text {
 		if printable.Rune(r) == r {
@@ -255,11 +259,7 @@ func newScheduleForm(v *visit) (*form, error) {
 	return f, nil
 }
 
-func editScheduleForm(v *visit) (*form, error) {
-	s, err := v.scheduleToChange()
-	if err != nil {
-		return nil, err
-	}
+func editScheduleForm(v *visit, s shape.Schedule) (*form, error) {
 	f, err := v.scheduleForm(&s, nil)
 	if err != nil {
 		return nil, err

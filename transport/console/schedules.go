@@ -20,12 +20,12 @@ func scheduleRoutes() []route {
 		show("/p/{slug}/fires", runsPage),
 		show(base+"/preview", nextRunsPage),
 		withPreview(base+"/new", newScheduleForm),
-		show(base+"/{id}", schedulePage),
-		withPreview(base+"/{id}/edit", editScheduleForm),
+		showOne(base+"/{id}", inProject("schedule"), schedulePage),
+		withPreview(base+"/{id}/edit", about((*visit).scheduleToChange, editScheduleForm)),
 		act(base+"/{id}/enable", switchSchedule("enable", "disable")),
 		act(base+"/{id}/disable", switchSchedule("disable", "enable")),
-		dialog(base+"/{id}/run", runScheduleForm),
-		dialog(base+"/{id}/delete", deleteScheduleForm),
+		dialog(base+"/{id}/run", about((*visit).scheduleToChange, runScheduleForm)),
+		dialog(base+"/{id}/delete", about((*visit).scheduleToChange, deleteScheduleForm)),
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 
 func sessionRoutes() []route {
 	return []route{
-		show("/sessions", sessionsPage),
+		show("/sessions", about((*visit).me, sessionsPage)),
 		act("/sessions/{id}/end", endSession),
 		dialog("/sessions/end-others", endOtherSessionsForm),
 	}
@@ -31,11 +31,7 @@ type sessionRow struct {
 	Current, MayEnd bool
 }
 
-func sessionsPage(v *visit) (*page, error) {
-	me, err := v.me()
-	if err != nil {
-		return nil, err
-	}
+func sessionsPage(v *visit, me account.Visitor) (_ *page, err error) {
 	p := &page{View: "sessions", Title: "Sessions", Tabs: v.accountTabs(), CLI: cli("sessions", "list"), Live: true}
 	var all []shape.SignIn
 	switch person := v.value("person_id"); {

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"net/http"
 
 	"github.com/google/uuid"
@@ -97,11 +98,8 @@ func (v *visit) enter(e account.Entry, err error) (*page, error) {
 
 // checkCookie follows every sign-in. Without it, a cookie that the browser drops would look like a wrong password.
 func checkCookie(v *visit) (*page, error) {
-	switch {
-	case v.session != "" && v.wanted() != "":
-		return goTo(v.wanted()), nil
-	case v.session != "":
-		return goTo(v.url()), nil
+	if v.session != "" {
+		return goTo(cmp.Or(v.wanted(), v.url())), nil
 	}
 	f := &form{Title: "Your browser did not keep the sign-in", Text: []string{
 		"Signalbox accepted your sign-in, but its cookie did not come back. Allow cookies for this site and try again."}}

@@ -25,9 +25,7 @@ func resumePruningForm(v *visit) (*form, error) {
 		return nil, err
 	}
 	f := &form{Title: "Confirm the settings", Cancel: v.url("system"), CLI: cli("pruning", "resume"), Text: []string{"Pruning is not paused."},
-		Do: func() (*page, error) {
-			return done(v.url("system"), "Resumed pruning."), v.call(http.MethodPost, resumePruningPath, nil, nil)
-		},
+		Do: v.sending(http.MethodPost, resumePruningPath, done(v.url("system"), "Resumed pruning.")),
 	}
 	if !state.Paused {
 		return f, nil

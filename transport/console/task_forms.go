@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
-	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -16,7 +15,6 @@ import (
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/task/retry"
 	"signalbox/appliance/kit/fault"
-	"signalbox/appliance/kit/printable"
 	"signalbox/transport/api/shape"
 )
 
@@ -265,15 +263,7 @@ func editable(raw json.RawMessage) string {
 	if bytes.IndexAny(raw, "[{") != 0 {
 		return ""
 	}
-	var text strings.Builder
-	for _, r := range string(raw) {
-		if printable.Rune(r) == r {
-			text.WriteRune(r)
-		} else {
-			fmt.Fprintf(&text, `\u%04x`, r)
-		}
-	}
-	return text.String()
+	return escapeUnprintable(string(raw))
 }
 
 // notEditableNote keeps an empty field from being taken for a task without such arguments.

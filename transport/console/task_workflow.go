@@ -66,12 +66,7 @@ func workflowOf(tree shape.TaskTree) *workflow {
 
 // stepTimes are zero where they are not known, or have not come.
 func stepTimes(n shape.TaskNode) (queued, started, ended time.Time) {
-	if n.ReceivedAt != nil {
-		queued = n.ReceivedAt.Std()
-	}
-	if n.StartedAt != nil {
-		started = n.StartedAt.Std()
-	}
+	queued, started = timeOf(n.ReceivedAt), timeOf(n.StartedAt)
 	if n.WaitMS != nil {
 		queued = started.Add(-time.Duration(*n.WaitMS) * time.Millisecond)
 	}

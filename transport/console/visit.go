@@ -167,9 +167,25 @@ func (v *visit) need(method, path string) error {
 	return nil
 }
 
-// wholeID reads the path's {id}. For a name or the beginning of an id it asks resolver, one of the API's resolve routes with its
-// query, and returns a redirect to the page's one URL.
-func (v *visit) wholeID(resolver string) (id string, redirect *page, err error) {
+// resolver gives one of the API's resolve routes, with the query that looks up a text.
+type resolver func(v *visit, text string) string
+
+// inProject resolves an agent, command, failure, schedule or fire.
+func inProject(kind string) resolver {
+	return func(v *visit, text string) string {
+		return apiQuery(v.api("resolve"), shape.ResolveQuery{Kind: kind, Prefix: text})
+	}
+}
+
+// inRooms resolves a room, room_agent or person.
+func inRooms(kind string) resolver {
+	return func(_ *visit, text string) string {
+		return apiQuery("/resolve", shape.ResolveNameQuery{Kind: kind, Text: text})
+	}
+}
+
+// wholeID reads the path's {id}. For a name or the beginning of an id it returns a redirect to the page's one URL.
+func (v *visit) wholeID(resolve resolver) (id string, redirect *page, err error) {
 	id = v.PathValue("id")
 	if parsed, err := uuid.Parse(id); err == nil {
 		return parsed.String(), nil, nil
@@ -178,7 +194,7 @@ func (v *visit) wholeID(resolver string) (id string, redirect *page, err error) 
 		shape.Resolved
 		shape.Matches
 	}
-	if err := v.get(resolver, &found); err != nil && !fault.Is(err, fault.Invalid) {
+	if err := v.get(resolve(v, id), &found); err != nil && !fault.Is(err, fault.Invalid) {
 		return "", nil, err
 	}
 	if len(found.IDs) == 0 {
@@ -194,11 +210,6 @@ func (v *visit) wholeID(resolver string) (id string, redirect *page, err error) 
 		return "", goTo(withQuery(here[:strings.LastIndex(here, "/")]+path(found.IDs[0]), v.URL.Query())), nil
 	}
 	return "", nil, fault.New(fault.Conflict, "%q has several matches: use more of the id", id)
-}
-
-// wholeIDInProject is wholeID for an agent, command, failure, schedule or fire.
-func (v *visit) wholeIDInProject(kind string) (id string, redirect *page, err error) {
-	return v.wholeID(apiQuery(v.api("resolve"), shape.ResolveQuery{Kind: kind, Prefix: v.PathValue("id")}))
 }
 
 // value is a field of the form or the query, without spaces around it and with a browser's CRLF as LF.

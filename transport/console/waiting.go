@@ -9,7 +9,11 @@ import (
 )
 
 func waitingRoutes() []route {
-	return []route{show("/p/{slug}/waiting", waitingPage), show("/p/{slug}/fires/{id}", firePage), show("/messages/{id}", messagePage)}
+	return []route{
+		show("/p/{slug}/waiting", waitingPage),
+		showOne("/p/{slug}/fires/{id}", inProject("fire"), firePage),
+		show("/messages/{id}", messagePage),
+	}
 }
 
 // waitingRows is how many of each kind the page lists; links lead to the rest.

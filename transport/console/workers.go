@@ -20,7 +20,7 @@ func workerRoutes() []route {
 	const one = "/p/{slug}/workers/{id}"
 	return []route{
 		show("/p/{slug}/workers", workersPage),
-		show(one, workerPage),
+		show(one, about((*visit).findWorker, workerPage)),
 		dialog(one+"/restart", workerDialog(restartWorkerForm)),
 		dialog(one+"/pool", workerDialog(resizePoolForm)),
 		dialog(one+"/add-queue", workerDialog(addConsumerForm)),
@@ -101,12 +101,7 @@ func workersPage(v *visit) (*page, error) {
 		row.Day = days[w.Name]
 		d.List.Items = append(d.List.Items, row)
 	}
-	if q.Cursor != "" {
-		d.List.First = v.hereWith()
-	}
-	if found.NextCursor != nil {
-		d.List.Next = v.hereWith("cursor", *found.NextCursor)
-	}
+	d.List = pageUpTo(v, d.List.Items, found.NextCursor)
 	n := found.Counts
 	if d.Known = int(n.Total); q.Departed != nil {
 		d.Departed, d.DepartedURL = n.Departed, v.hereWith("all", "true")
@@ -192,11 +187,7 @@ func (d *workerData) RunsAllStarted() bool {
 	return d.State == "online" && !slices.ContainsFunc(d.Started.Items, func(t shape.Task) bool { return t.LostAt != nil || t.Orphaned })
 }
 
-func workerPage(v *visit) (*page, error) {
-	w, err := v.findWorker()
-	if err != nil {
-		return nil, err
-	}
+func workerPage(v *visit, w shape.WorkerDetail) (*page, error) {
 	if w.ID != v.PathValue("id") {
 		return goTo(v.projectURL("workers", w.ID)), nil
 	}

@@ -100,15 +100,11 @@ func chooseAgent(f *form, agents []shape.Agent) string {
 }
 
 func workerDialog(ask func(*visit, *shape.Worker) control) func(*visit) (*form, error) {
-	return func(v *visit) (*form, error) {
-		w, err := v.findWorker()
-		if err != nil {
-			return nil, err
-		}
+	return about((*visit).findWorker, func(v *visit, w shape.WorkerDetail) (*form, error) {
 		c := ask(v, &w.Worker)
 		c.Cancel, c.flags = v.projectURL("workers", w.ID), append([]any{"--worker", w.Name}, c.flags...)
 		return c.build(v, w.Engine)
-	}
+	})
 }
 
 func workerCommand(w *shape.Worker) shape.WorkerCommand {
