@@ -42,7 +42,11 @@ type anyCall interface {
 	*call | *actorCall | *roomCall
 }
 
-func callAs[C anyCall](a *API, c *call) (as C, _ error) {
+// prepare binds the inputs of a call, and returns it as its handler takes it.
+func prepare[C anyCall](a *API, c *call, query, body any) (as C, _ error) {
+	if err := c.bindInputs(a, query, body); err != nil {
+		return as, err
+	}
 	switch to := any(&as).(type) {
 	case **call:
 		*to = c
@@ -58,19 +62,41 @@ func callAs[C anyCall](a *API, c *call) (as C, _ error) {
 	return as, nil
 }
 
+// The four kinds of operation do not build on each other, since every layer would be compiled once more for each route.
+
 // noInput is an operation that reads only its path.
 func noInput[R any, C anyCall](h func(*API, C) (R, error)) operation {
-	return withBoth(func(a *API, c C, _, _ none) (R, error) { return h(a, c) })
+	return operation{response: typeOf[R](), run: func(a *API, c *call) error {
+		as, err := prepare[C](a, c, &none{}, nil)
+		if err != nil {
+			return err
+		}
+		return c.finish(h(a, as))
+	}}
 }
 
 // withQuery is an operation that reads a query.
 func withQuery[Q, R any, C anyCall](h func(*API, C, Q) (R, error)) operation {
-	return withBoth(func(a *API, c C, q Q, _ none) (R, error) { return h(a, c, q) })
+	return operation{query: typeOf[Q](), response: typeOf[R](), run: func(a *API, c *call) error {
+		var q Q
+		as, err := prepare[C](a, c, &q, nil)
+		if err != nil {
+			return err
+		}
+		return c.finish(h(a, as, q))
+	}}
 }
 
 // withBody is an operation that reads a body.
 func withBody[B, R any, C anyCall](h func(*API, C, B) (R, error)) operation {
-	return withBoth(func(a *API, c C, _ none, b B) (R, error) { return h(a, c, b) })
+	return operation{body: typeOf[B](), response: typeOf[R](), run: func(a *API, c *call) error {
+		var b B
+		as, err := prepare[C](a, c, &none{}, &b)
+		if err != nil {
+			return err
+		}
+		return c.finish(h(a, as, b))
+	}}
 }
 
 // withBoth is an operation that reads a query and then a body. Either may be deferred.
@@ -78,18 +104,11 @@ func withBoth[Q, B, R any, C anyCall](h func(*API, C, Q, B) (R, error)) operatio
 	return operation{query: typeOf[Q](), body: typeOf[B](), response: typeOf[R](), run: func(a *API, c *call) error {
 		var q Q
 		var b B
-		if err := c.bindInputs(a, &q, &b); err != nil {
-			return err
-		}
-		as, err := callAs[C](a, c)
+		as, err := prepare[C](a, c, &q, &b)
 		if err != nil {
 			return err
 		}
-		out, err := h(a, as, q, b)
-		if err == nil {
-			c.respond(out)
-		}
-		return err
+		return c.finish(h(a, as, q, b))
 	}}
 }
 
@@ -118,6 +137,14 @@ func (c *call) bindInputs(a *API, query, body any) error {
 
 // id is a path parameter that the row declares as {name:uuid}.
 func (c *call) id(name string) uuid.UUID { return uuid.MustParse(c.PathValue(name)) }
+
+// finish responds with a handler's result, unless the handler has failed.
+func (c *call) finish(out any, err error) error {
+	if err == nil {
+		c.respond(out)
+	}
+	return err
+}
 
 func (c *call) respond(out any) {
 	if _, done := out.(interface{ wasWritten() }); done {
