@@ -22,7 +22,7 @@ func TestDeferredWritesShareOneCommit(t *testing.T) {
 		"an update":       {then: func(t *testing.T, db *DB) { wantAhead(t, db, "a", "b") }},
 		"maintenance":     {then: func(t *testing.T, db *DB) { wantAhead(t, db.Upkeep(), "a", "b") }},
 		"maintenance outside a transaction": {then: func(t *testing.T, db *DB) {
-			_ = db.writer.do(t.Context(), db.writer.bg, "test", nil, func(*conn) error { return nil })
+			_ = db.maintain(t.Context(), "test", func(*conn) error { return nil })
 		}},
 		"enough of them": {then: func(_ *testing.T, db *DB) {
 			for range maxDeferred - 3 {

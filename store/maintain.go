@@ -30,7 +30,7 @@ func onRollback(c *conn, fn func()) error {
 
 // maintain runs fn on the writer's connection, between commits and outside any transaction.
 func (db *DB) maintain(ctx context.Context, op string, fn func(*conn) error) error {
-	return db.writer.do(ctx, db.writer.bg, op, nil, fn)
+	return db.writer.send(ctx, db.writer.bg, db.writer.newRequest(op, nil, fn, false))
 }
 
 // Slices runs fn in one write transaction after the other until it reports no more, for work like retention that must

@@ -46,13 +46,9 @@ func SetMetaJSON(tx *Tx, key string, v any) error {
 
 // MetaNumber reads a number from table meta.
 func MetaNumber(r Reader, key string) (n int64, found bool, err error) {
-	var b []byte
-	err = r.QueryRow(`SELECT value FROM meta WHERE key = ?`, key).Scan(&b)
-	if fault.Is(err, fault.NotFound) {
-		return 0, false, nil
-	}
+	b, err := Scalar[[]byte](r, `SELECT value FROM meta WHERE key = ?`, key)
 	if err != nil {
-		return 0, false, err
+		return 0, false, NoRowIsZero(err)
 	}
 	if n, err = strconv.ParseInt(string(b), 10, 64); err != nil || n < 0 {
 		return 0, false, fault.Wrap(fault.Corrupt, fmt.Errorf("%s in meta is %q", key, b), "%s", codeMessage(fault.Corrupt))

@@ -5,6 +5,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -92,18 +93,10 @@ type Hooks struct {
 }
 
 func (o *Options) defaults() {
-	if o.Clock == nil {
-		o.Clock = clock.System()
-	}
-	if o.Upkeep == nil {
-		o.Upkeep = clock.System()
-	}
-	if o.ApplicationID == 0 {
-		o.ApplicationID = applicationID
-	}
-	if o.Readers <= 0 {
-		o.Readers = 2
-	}
+	o.Clock = cmp.Or(o.Clock, clock.System())
+	o.Upkeep = cmp.Or(o.Upkeep, clock.System())
+	o.ApplicationID = cmp.Or(o.ApplicationID, applicationID)
+	setDefault(&o.Readers, 2)
 	l := &o.Limits
 	setDefault(&l.Queue, 4096)
 	setDefault(&l.BatchCallers, 1024)
@@ -281,7 +274,7 @@ func start(ctx context.Context, o Options, c *conn, lock *fileLock, readers func
 // applied. Unavailable means nothing was applied and a retry may succeed; OutcomeUnknown means read before you retry;
 // Corrupt means that no write will succeed any more. op names the operation in metrics and logs: a constant.
 func (db *DB) Update(ctx context.Context, op string, fn func(*Tx) error) error {
-	return db.writer.do(ctx, db.writer.queue, op, fn, nil)
+	return db.writer.send(ctx, db.writer.queue, db.writer.newRequest(op, fn, nil, false))
 }
 
 // Epoch identifies this numbering of rows: 32 hex digits, made with the file. A restored backup gets a new one, so

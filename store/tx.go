@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"database/sql"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -304,12 +305,7 @@ func (r *Rows) Close() error {
 	err := r.rows.Close()
 	r.s.release()
 	r.s = nil
-	for i, o := range r.r.open {
-		if o == r {
-			r.r.open = append(r.r.open[:i], r.r.open[i+1:]...)
-			break
-		}
-	}
+	r.r.open = slices.DeleteFunc(r.r.open, func(o *Rows) bool { return o == r })
 	if err != nil && r.err == nil {
 		r.err = r.r.failed(err)
 	}

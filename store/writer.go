@@ -118,12 +118,6 @@ func newWriter(c *conn, o *Options) (*writer, error) {
 	return w, nil
 }
 
-// do queues a request and waits for its outcome. While it waits in the queue ctx can take it back; once it is in a
-// batch the caller waits for the COMMIT.
-func (w *writer) do(ctx context.Context, lane chan *request, op string, fn func(*Tx) error, raw func(*conn) error) error {
-	return w.send(ctx, lane, w.newRequest(op, fn, raw, false))
-}
-
 func (w *writer) newRequest(op string, fn func(*Tx) error, raw func(*conn) error, isLazy bool) *request {
 	r := w.pool.Get().(*request)
 	r.op, r.fn, r.raw, r.delay, r.isLazy = op, fn, raw, 0, isLazy
@@ -131,6 +125,8 @@ func (w *writer) newRequest(op string, fn func(*Tx) error, raw func(*conn) error
 	return r
 }
 
+// send queues a request and waits for its outcome. While it waits in the queue ctx can take it back; once it is in a
+// batch the caller waits for the COMMIT.
 func (w *writer) send(ctx context.Context, lane chan *request, r *request) error {
 	op := r.op
 	r.caller = ctx
