@@ -32,12 +32,11 @@ func ssoPolicy(issuer string, domains, groups []string, roles []config.GroupRole
 }
 
 // oidcClient is nil when OpenID Connect is off.
-func oidcClient(b *base) (*sso.OIDC, error) {
+func oidcClient(b *base) *sso.OIDC {
 	o := b.cfg.OIDC
 	if o.Issuer == "" {
-		return nil, nil
+		return nil
 	}
-	sealer, err := secret.NewSealer(b.master.Current, b.master.Previous...)
 	return &sso.OIDC{
 		Name:            cmp.Or(o.Name, "SSO"),
 		Issuer:          o.Issuer,
@@ -48,9 +47,9 @@ func oidcClient(b *base) (*sso.OIDC, error) {
 		GroupsClaim:     cmp.Or(o.GroupsClaim, "groups"),
 		GroupsSeparator: o.GroupsSeparator,
 		NeedsGroups:     len(o.AllowedGroups)+len(o.Roles) > 0,
-		Sealer:          sealer,
+		Sealer:          b.sealer,
 		Clock:           b.clock,
-	}, err
+	}
 }
 
 // authProxy is nil when no proxy signs users in.

@@ -84,9 +84,7 @@ func buildAgents(ctx context.Context, b *base, s *services) (plane, error) {
 		refused: b.newRefusalBook("agent", "agent"),
 		backlog: task.NewBacklog(b.clock, b.holdsEventsBack),
 	}
-	if err := p.buildArguments(ctx); err != nil {
-		return plane{}, err
-	}
+	p.buildArguments(ctx)
 	if err := p.buildServices(); err != nil {
 		return plane{}, err
 	}

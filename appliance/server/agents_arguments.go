@@ -8,7 +8,6 @@ import (
 	"signalbox/appliance/agent/task/records"
 	"signalbox/appliance/agent/task/retry"
 	"signalbox/appliance/kit/redact"
-	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/kit/sliced"
 )
 
@@ -16,20 +15,15 @@ import (
 const rewriteSlicesAtStart = 50
 
 // buildArguments makes the sealer of secret arguments, and applies it to what an earlier release or master secret has left.
-func (p *agents) buildArguments(ctx context.Context) error {
-	box, err := secret.NewSealer(p.master.Current, p.master.Previous...)
-	if err != nil {
-		return fmt.Errorf("key of task arguments: %w", err)
-	}
-	p.arguments = argument.NewSealer(box, p.redactor)
-	p.resealer = &sliced.Rewrite{DB: p.db, Name: "sealed_arguments", Passes: append(p.arguments.Passes(), retry.ResealMessages(box)),
+func (p *agents) buildArguments(ctx context.Context) {
+	p.arguments = argument.NewSealer(p.sealer, p.redactor)
+	p.resealer = &sliced.Rewrite{DB: p.db, Name: "sealed_arguments", Passes: append(p.arguments.Passes(), retry.ResealMessages(p.sealer)),
 		Settings: fmt.Sprintf("%s %q %q", redact.Revision, p.master.AuditKeys().Fingerprints(), p.cfg.Agent.RedactionExtraKeyPatterns)}
 	// New patterns do not start this again: masking cannot be undone, and a mistyped pattern would destroy the history.
 	p.historyMasker = &sliced.Rewrite{DB: p.db, Name: "masked_history", Passes: records.MaskHistory(p.redactor, p.arguments),
 		Settings: redact.Revision}
 	p.beginRewrite(ctx, p.resealer)
 	p.beginRewrite(ctx, p.historyMasker)
-	return nil
 }
 
 func (p *agents) beginRewrite(ctx context.Context, r *sliced.Rewrite) {

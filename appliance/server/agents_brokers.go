@@ -10,18 +10,13 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/broker"
 	"signalbox/appliance/agent/task/ingest"
-	"signalbox/appliance/kit/secret"
 	"signalbox/store"
 	"signalbox/transport/brokerread"
 )
 
 // buildBrokers makes the service that reads brokers and follows what agents report of theirs.
 func (p *agents) buildBrokers(ctx context.Context) error {
-	sealer, err := secret.NewSealer(p.master.Current, p.master.Previous...)
-	if err != nil {
-		return fmt.Errorf("key of brokers: %w", err)
-	}
-	p.brokers = broker.New(broker.Options{Store: p.db, Sealer: sealer, Audit: p.auditLog, Hub: p.hub, Clock: p.clock, Open: brokerread.Open,
+	p.brokers = broker.New(broker.Options{Store: p.db, Sealer: p.sealer, Audit: p.auditLog, Hub: p.hub, Clock: p.clock, Open: brokerread.Open,
 		Subscribe: brokerread.Subscribe, Router: p.router, Commands: p.commands,
 		OpenReports: brokerread.OpenReports, OpenPublisher: brokerread.OpenPublisher, OpenMailbox: brokerread.OpenMailbox,
 		OnBeat: func(tx *store.Tx, server agent.Peer, report []byte) error {

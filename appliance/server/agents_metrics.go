@@ -113,10 +113,7 @@ func (p *agents) collectors() []prometheus.Collector {
 			n, err := p.directory.CountAgents(ctx)
 			return float64(n.Online), err
 		}),
-		scraped("z4j_workers_online", "Workers of all projects that are online.", func(ctx context.Context) (float64, error) {
-			n, err := p.records.CountWorkersOnline(ctx)
-			return float64(n), err
-		}),
+		scraped("z4j_workers_online", "Workers of all projects that are online.", p.records.CountWorkersOnline),
 		scraped("signalbox_commands_pending", "Commands that nobody has claimed.", func(ctx context.Context) (float64, error) {
 			n, err := p.commands.Counts(ctx)
 			return float64(n.Pending), err
@@ -148,11 +145,7 @@ func (p *agents) collectors() []prometheus.Collector {
 			n, err := p.rules.Counts(ctx)
 			return float64(n.Stopped), err
 		}),
-		scraped("signalbox_schedule_fires_pending", "Fires that wait in the buffer for an agent that lists their engine.",
-			func(ctx context.Context) (float64, error) {
-				n, err := p.fires.Waiting(ctx)
-				return float64(n), err
-			}),
+		scraped("signalbox_schedule_fires_pending", "Fires that wait in the buffer for an agent that lists their engine.", p.fires.Waiting),
 	}
 }
 

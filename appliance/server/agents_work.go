@@ -55,15 +55,7 @@ func (p *agents) workers(own *offsite.Ownership) []worker {
 		{"event retention", retentionEvery, p.pruning.Guard(p.pruneRecords)},
 		{"event packing", time.Minute, func(ctx context.Context) (int, error) {
 			// In turns, or packing could store a copy of an event that it has read before the masking.
-			total := 0
-			for _, slice := range []sliced.Slice[int]{p.historyMasker.Slice, p.upkeep.records.PackEvents} {
-				n, err := sliced.Paced(ctx, p.clock, slice)
-				total += n
-				if err != nil {
-					return total, err
-				}
-			}
-			return total, nil
+			return p.inTurn(ctx, p.historyMasker.Slice, p.upkeep.records.PackEvents)
 		}},
 		{"messages of done tasks", time.Minute, p.upkeep.records.DropDoneMessages},
 		{"argument encryption", time.Minute, p.resealArguments},
@@ -135,11 +127,16 @@ func (p *agents) sweepStarted(ctx context.Context) (int, error) {
 }
 
 // pruneRecords applies retention in slices, giving way to other writes between them.
-func (p *agents) pruneRecords(ctx context.Context) (total int, err error) {
+func (p *agents) pruneRecords(ctx context.Context) (int, error) {
 	u := &p.upkeep
-	for _, prune := range []sliced.Slice[int]{u.records.PruneEvents, u.records.PruneTasks, u.records.PruneAgentStatus, u.failures.Prune,
-		u.trends.Prune, p.pruneRuns, p.pruneAbsences, u.records.PruneSuccessful(p.cfg.Agent.SuccessRetentionDays)} {
-		n, err := sliced.Paced(ctx, p.clock, prune)
+	return p.inTurn(ctx, u.records.PruneEvents, u.records.PruneTasks, u.records.PruneAgentStatus, u.failures.Prune,
+		u.trends.Prune, p.pruneRuns, p.pruneAbsences, u.records.PruneSuccessful(p.cfg.Agent.SuccessRetentionDays))
+}
+
+// inTurn finishes each piece of sliced work before it begins the next.
+func (p *agents) inTurn(ctx context.Context, work ...sliced.Slice[int]) (total int, err error) {
+	for _, slice := range work {
+		n, err := sliced.Paced(ctx, p.clock, slice)
 		total += n
 		if err != nil {
 			return total, err

@@ -60,11 +60,7 @@ func (p *archiveControl) buildCopies(log zerolog.Logger) {
 			p.countAlerts(copies.AlertLost)),
 		scraped("signalbox_archive_missing_copies", "Other copies that are gone or lack files, until they are back or dismissed.",
 			p.countAlerts(copies.AlertMissing)),
-		scraped("signalbox_archive_rotten_copies", "Copies with corrupt files that are not repaired.",
-			func(ctx context.Context) (float64, error) {
-				n, err := p.copies.CountRotten(ctx)
-				return float64(n), err
-			})}
+		scraped("signalbox_archive_rotten_copies", "Copies with corrupt files that are not repaired.", p.copies.CountRotten)}
 }
 
 // onListed and onAbsent are hooks of the inventory, which is built before the copies.

@@ -196,11 +196,7 @@ func (p *backups) own(ctx context.Context, name string) (backup.File, error) {
 	if err != nil {
 		return f, err
 	}
-	var fingerprint string
-	err = store.ReadCopy(ctx, f.Path, func(tx store.Reader) (err error) {
-		fingerprint, err = audit.HeadFingerprint(tx)
-		return err
-	})
+	fingerprint, err := f.Fingerprint(ctx)
 	if err != nil {
 		return f, fault.New(fault.Unavailable, "the backup cannot be read: %v", err)
 	}

@@ -44,6 +44,7 @@ type base struct {
 	hub       *wake.Hub
 	registry  *prometheus.Registry // for transports, which register their own metrics
 	master    access.SecretSet
+	sealer    *secret.Sealer // of all that is stored under the master secret
 	secrets   *mastersecret.Service
 	db        *store.DB
 	auditLog  *audit.Log
@@ -118,6 +119,9 @@ func (b *base) open(ctx context.Context, o Options, onFatal func(error), migrati
 	b.pruning.Date = b.clock
 	if date.Behind(b.clock) {
 		b.start = b.clock.Now()
+	}
+	if b.sealer, err = secret.NewSealer(b.master.Current, b.master.Previous...); err != nil {
+		return fmt.Errorf("key of stored secrets: %w", err)
 	}
 	b.auditLog = audit.New(b.master.AuditKeys())
 	if err := errors.Join(b.checkSecret(ctx), b.checkAuditEnd(ctx)); err != nil {

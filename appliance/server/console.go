@@ -12,10 +12,6 @@ import (
 
 // buildConsole makes the web console, a client of the REST API.
 func buildConsole(_ context.Context, b *base, s *services) (plane, error) {
-	provider, err := oidcClient(b)
-	if err != nil {
-		return plane{}, err
-	}
 	var rehearsal *console.Rehearsal
 	if b.cfg.Rehearsal() {
 		rehearsal = &console.Rehearsal{Command: cmp.Or(b.command, "signalbox")}
@@ -23,7 +19,7 @@ func buildConsole(_ context.Context, b *base, s *services) (plane, error) {
 	c, err := console.New(console.Options{
 		API:        s.api,
 		Accounts:   s.accounts,
-		OIDC:       provider,
+		OIDC:       oidcClient(b),
 		Proxy:      authProxy(b.cfg.ProxyAuth),
 		KeysFrom:   b.doors.api.list,
 		Proxied:    b.cfg.Server.BehindProxy,

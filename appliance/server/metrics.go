@@ -23,7 +23,7 @@ func gauge(name, help string, read func() float64) prometheus.Collector {
 const scrapeTimeout = 2 * time.Second
 
 // scraped is a gauge whose value is read from the database or the disk when it is asked for; -1 says that it could not be read.
-func scraped(name, help string, read func(context.Context) (float64, error)) prometheus.Collector {
+func scraped[N int | int64 | float64](name, help string, read func(context.Context) (N, error)) prometheus.Collector {
 	return gauge(name, help, func() float64 {
 		ctx, cancel := context.WithTimeout(context.Background(), scrapeTimeout)
 		defer cancel()
@@ -31,7 +31,7 @@ func scraped(name, help string, read func(context.Context) (float64, error)) pro
 		if err != nil {
 			return -1
 		}
-		return v
+		return float64(v)
 	})
 }
 

@@ -8,7 +8,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
-	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/notify"
 	"signalbox/appliance/roomnotify"
 	"signalbox/transport/notifysend"
@@ -24,10 +23,6 @@ type notifications struct {
 }
 
 func buildNotifications(_ context.Context, b *base, s *services) (plane, error) {
-	box, err := secret.NewSealer(b.master.Current, b.master.Previous...)
-	if err != nil {
-		return plane{}, fmt.Errorf("key of notification channels: %w", err)
-	}
 	m := newNotifyMetrics(b.logOf("notify"))
 	p := &notifications{base: b}
 	p.sender = notifysend.New(notifysend.Options{Version: b.version, Clock: b.clock, Dial: b.dialer()})
@@ -38,7 +33,7 @@ func buildNotifications(_ context.Context, b *base, s *services) (plane, error) 
 		consoleURL = public + "/console"
 	}
 	kinds := append(p.sender.Kinds(), p.toRooms.Kind())
-	p.service = notify.New(b.db, b.db.Upkeep(), kinds, box, b.auditLog, b.hub, notify.Options{
+	p.service = notify.New(b.db, b.db.Upkeep(), kinds, b.sealer, b.auditLog, b.hub, notify.Options{
 		ConsoleURL: consoleURL,
 		Grace:      b.cfg.Agent.OfflineAlertGrace.Std(),
 		Clock:      b.clock,
@@ -46,10 +41,7 @@ func buildNotifications(_ context.Context, b *base, s *services) (plane, error) 
 		Redactor:   b.redactor,
 		UserKinds:  p.toUsers.Kinds(),
 	})
-	waiting := scraped("signalbox_notifications_pending", "Notifications that wait to be sent.", func(ctx context.Context) (float64, error) {
-		n, err := p.service.Waiting(ctx)
-		return float64(n), err
-	})
+	waiting := scraped("signalbox_notifications_pending", "Notifications that wait to be sent.", p.service.Waiting)
 	s.notifications = p
 	return plane{
 		metrics: []prometheus.Collector{m.sent, m.tries, waiting},

@@ -4,13 +4,9 @@ import (
 	"context"
 	"time"
 
-	"signalbox/appliance/access"
-	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/loop"
-	"signalbox/appliance/kit/rawjson"
 	"signalbox/appliance/proposal"
 	"signalbox/appliance/room/operation"
-	"signalbox/transport/api/bind"
 	"signalbox/transport/console"
 	"signalbox/transport/roommcp"
 )
@@ -66,25 +62,13 @@ func proposeTool(s *services) roommcp.GrantedTool {
 			"project":   text("The project's slug; optional if you are granted only one"),
 			"thread_id": text("A message of the thread that gets the card; default: the thread of your run, else a new one"),
 		},
-		Offered: func(who access.Principal) bool { return who.Kind == access.KindRoomAgent },
+		Offered: isRoomAgent,
 		Run: func(ctx context.Context, c roommcp.GrantedCall) (any, error) {
-			r, err := proposalRequest(c.Args)
-			if err != nil {
+			var r proposal.Request
+			if err := bindArguments(c.Args, &r); err != nil {
 				return nil, err
 			}
 			p, err := s.proposals.Propose(ctx, c.Who, c.Agent, c.Room, r)
 			return map[string]any{"message_id": p.ID, "state": p.State, "title": p.Title, "effect": p.Effect, "expires_at": p.ExpiresAt}, err
 		}}
-}
-
-func proposalRequest(args []byte) (r proposal.Request, err error) {
-	doc, err := rawjson.Parse(args)
-	if err != nil {
-		return r, fault.Field("arguments", "must be a JSON object")
-	}
-	defer doc.Release()
-	if problems := bind.Body(doc.Root(), &r, false).Problems; len(problems) > 0 {
-		return r, fault.Field(problems[0].Field, "%s", problems[0].Rule)
-	}
-	return r, nil
 }

@@ -11,7 +11,6 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/access/right"
-	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/kit/sliced"
 	"signalbox/appliance/refusal"
@@ -206,10 +205,7 @@ func (p *rooms) roomExists(ctx context.Context, agentNo int64, id uuid.UUID) (bo
 	if err == nil {
 		_, err = p.directory.Room(ctx, asker.Actor(), id)
 	}
-	if fault.Is(err, fault.NotFound) {
-		return false, nil
-	}
-	return err == nil, err
+	return store.Found(err)
 }
 
 // sweepConnections ends what has lapsed. Its lateness is how the registry notices that the server stood still, so it has a

@@ -2,13 +2,11 @@ package server
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/loop"
-	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/bridge"
 	"signalbox/appliance/room/bridge/chat"
@@ -39,10 +37,6 @@ var chatAdapters = map[string]bridge.Adapter{
 
 // buildBridges returns the metrics of the service that it makes.
 func (p *rooms) buildBridges(ctx context.Context) ([]prometheus.Collector, error) {
-	sealer, err := secret.NewSealer(p.master.Current, p.master.Previous...)
-	if err != nil {
-		return nil, fmt.Errorf("key of bridges: %w", err)
-	}
 	events := counter("signalbox_bridge_events_total", "Messages and changes that bridges have handled, and gaps.", "kind", "outcome")
 	for kind := range chatAdapters {
 		for _, outcome := range []string{"received", "sent", "rejected", "unreadable", "gap"} {
@@ -51,7 +45,7 @@ func (p *rooms) buildBridges(ctx context.Context) ([]prometheus.Collector, error
 	}
 	p.bridges = bridge.New(bridge.Options{
 		Store:         p.db,
-		Sealer:        sealer,
+		Sealer:        p.sealer,
 		Audit:         p.auditLog,
 		Hub:           p.hub,
 		Clock:         clock.System(), // a service's pauses pass in real time

@@ -22,16 +22,23 @@ var cursorProperty = map[string]any{"type": "string", "description": "next_curso
 
 func isRoomAgent(who access.Principal) bool { return who.Kind == access.KindRoomAgent }
 
-// bindPage decodes a tool's arguments, of which cursor is a field, and returns the id in that.
-func bindPage[T any](args []byte, into *T, cursor *string) (uuid.UUID, error) {
+func bindArguments(args []byte, into any) error {
 	doc, err := rawjson.Parse(args)
 	if err != nil {
-		return uuid.Nil, fault.Field("arguments", "must be a JSON object")
+		return fault.Field("arguments", "must be a JSON object")
 	}
 	defer doc.Release()
 	problems := bind.Body(doc.Root(), into, false).Problems
 	if len(problems) > 0 {
-		return uuid.Nil, fault.Field(problems[0].Field, "%s", problems[0].Rule)
+		return fault.Field(problems[0].Field, "%s", problems[0].Rule)
+	}
+	return nil
+}
+
+// bindPage decodes a tool's arguments, of which cursor is a field, and returns the id in that.
+func bindPage(args []byte, into any, cursor *string) (uuid.UUID, error) {
+	if err := bindArguments(args, into); err != nil {
+		return uuid.Nil, err
 	}
 	id, err := uuid.Parse(*cursor)
 	if err != nil && *cursor != "" {

@@ -56,20 +56,20 @@ func (d Directory) markAbandoned(files []File) {
 		if !slices.ContainsFunc(all, func(r Restore) bool { return r.Covers(f.At) }) {
 			continue
 		}
-		fingerprint := fingerprintOf(f)
+		fingerprint, _ := f.Fingerprint(context.Background()) // "" for a backup that cannot be read
 		foreign := func(r Restore) bool { return fingerprint != "" && r.Fingerprint != "" && r.Fingerprint != fingerprint }
 		own := slices.DeleteFunc(slices.Clone(all), foreign)
 		files[i].Abandoned = Abandoned(own, f.At)
 	}
 }
 
-// fingerprintOf is "" for a backup that cannot be read.
-func fingerprintOf(f File) (fingerprint string) {
-	_ = store.ReadCopy(context.Background(), f.Path, func(tx store.Reader) (err error) {
+// Fingerprint is that of the master secret which the backup was made under.
+func (f File) Fingerprint(ctx context.Context) (fingerprint string, err error) {
+	err = store.ReadCopy(ctx, f.Path, func(tx store.Reader) (err error) {
 		fingerprint, err = audit.HeadFingerprint(tx)
 		return err
 	})
-	return fingerprint
+	return fingerprint, err
 }
 
 // NoteRestore puts the record beside the backups, so that it outlasts the machine if they do.

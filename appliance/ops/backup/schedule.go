@@ -327,10 +327,7 @@ func (s *Schedule) Proven() time.Time {
 	if _, err := os.Stat(st.Path); err != nil {
 		return time.Time{}
 	}
-	if st.Drill.Done.Before(st.Backup.Done) {
-		return st.Drill.Done
-	}
-	return st.Backup.Done
+	return clock.Earlier(st.Backup.Done, st.Drill.Done)
 }
 
 // Trouble says what is wrong with the backups, "" when nothing is. It does not touch the disk.
