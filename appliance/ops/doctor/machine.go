@@ -33,7 +33,6 @@ type Machine struct {
 
 	Chain    []*x509.Certificate
 	ChainErr error
-	Roots    *x509.CertPool // nil: the system's
 
 	AuthorityErr error // why a server that is down would not open its own authority
 
@@ -106,7 +105,7 @@ func (m Machine) Judge() Report {
 	case m.ChainErr != nil:
 		r = append(r, TLS.Is(Problem, "The certificate cannot be read: %v.", m.ChainErr).Do("Run `signalbox config check`, and check the server's log."))
 	case len(m.Chain) > 0:
-		r = append(r, OwnCertificate(m.Chain, m.Host, m.Roots, m.Now))
+		r = append(r, OwnCertificate(m.Chain, m.Host, nil, m.Now))
 	}
 	return r
 }

@@ -163,11 +163,7 @@ func (s *Stops) report(ctx context.Context, _ bool) (next time.Time, err error) 
 	case s.Clock.Elapsed() >= calmAt:
 		return time.Time{}, s.change(ctx, "report the end of unclean stops", s.reportEnd)
 	}
-	next = loop.Date(s.Clock, calmAt)
-	if !dueAt.IsZero() && dueAt.Before(next) {
-		next = dueAt
-	}
-	return next, nil
+	return clock.Sooner(loop.Date(s.Clock, calmAt), dueAt), nil
 }
 
 func (s *Stops) reportStops(tx *store.Tx, r *runs) error {
@@ -190,12 +186,8 @@ func (s *Stops) Stopped(ctx context.Context) error {
 	})
 }
 
-func (s *Stops) read(ctx context.Context) (r runs, err error) {
-	err = s.DB.View(ctx, func(tx store.Reader) (err error) {
-		r, err = store.MetaJSON[runs](tx, metaRuns)
-		return err
-	})
-	return r, err
+func (s *Stops) read(ctx context.Context) (runs, error) {
+	return store.Get(ctx, s.DB, func(tx store.Reader) (runs, error) { return store.MetaJSON[runs](tx, metaRuns) })
 }
 
 func (s *Stops) change(ctx context.Context, op string, apply func(*store.Tx, *runs) error) error {

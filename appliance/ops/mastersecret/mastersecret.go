@@ -262,12 +262,8 @@ func (s *Service) Start(ctx context.Context) (status Status, err error) {
 }
 
 // Status is Compare for the server's secrets.
-func (s *Service) Status(ctx context.Context) (status Status, err error) {
-	err = s.Store.View(ctx, func(tx store.Reader) error {
-		status, err = Compare(tx, s.Secrets)
-		return err
-	})
-	return status, err
+func (s *Service) Status(ctx context.Context) (Status, error) {
+	return store.Get(ctx, s.Store, func(tx store.Reader) (Status, error) { return Compare(tx, s.Secrets) })
 }
 
 // Unaccepted is that of Status. Nothing more is lost while the server runs, so it stops reading once it has found none.

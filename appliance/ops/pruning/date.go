@@ -11,11 +11,7 @@ import (
 
 // LoadDate has the clock continue from the date in the database, and keep it there.
 func LoadDate(ctx context.Context, lane store.Lane, c *date.Clock) error {
-	var stored date.State
-	err := lane.View(ctx, func(tx store.Reader) (err error) {
-		stored, err = selectDate(tx)
-		return err
-	})
+	stored, err := store.Get(ctx, lane, selectDate)
 	if err != nil {
 		return fmt.Errorf("read the stored date: %w", err)
 	}

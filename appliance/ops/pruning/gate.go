@@ -17,6 +17,7 @@ import (
 	"signalbox/appliance/kit/date"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/fsync"
+	"signalbox/appliance/kit/optional"
 )
 
 // File exists while pruning is paused, and holds the reasons.
@@ -54,13 +55,7 @@ func (g *Gate) Reason() string {
 	return strings.TrimSpace(g.storedReason() + " " + DateReason(g.readDate()))
 }
 
-func (g *Gate) storedReason() string {
-	reason := g.reason.Load()
-	if reason == nil {
-		return ""
-	}
-	return *reason
-}
+func (g *Gate) storedReason() string { return optional.Value(g.reason.Load()) }
 
 // RetentionPaused reports whether deleting by age must wait, because of the settings or of the date.
 func (g *Gate) RetentionPaused() bool {

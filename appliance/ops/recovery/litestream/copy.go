@@ -56,14 +56,20 @@ func copyDated(from, to string) error {
 	if _, err := in.ReadAt(millis[:], timestampOffset); err != nil {
 		return err
 	}
-	if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
+	return writeDated(to, time.UnixMilli(int64(binary.BigEndian.Uint64(millis[:]))), func(out *os.File) error {
+		_, err := io.Copy(out, in)
+		return err
+	})
+}
+
+// writeDated makes a file of a replica in a directory, with the time that Litestream is to go by.
+func writeDated(path string, at time.Time, fill func(*os.File) error) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
-	out, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	out, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(out, in)
-	at := time.UnixMilli(int64(binary.BigEndian.Uint64(millis[:])))
-	return errors.Join(err, out.Close(), os.Chtimes(to, at, at))
+	return errors.Join(fill(out), out.Close(), os.Chtimes(path, at, at))
 }

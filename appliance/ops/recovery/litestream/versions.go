@@ -2,7 +2,6 @@ package litestream
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/url"
 	"os"
@@ -153,21 +152,10 @@ func (r *Replica) source(ctx context.Context, generation int, chain []storedFile
 		return "", err
 	}
 	for _, f := range chain {
-		if err := r.download(ctx, f.version, filepath.Join(staged.Path, "ltx", strconv.Itoa(f.level))); err != nil {
+		to := filepath.Join(staged.Path, "ltx", strconv.Itoa(f.level), path.Base(f.version.Name))
+		if err := writeDated(to, f.version.At, func(out *os.File) error { return r.bucket.Download(ctx, f.version, out) }); err != nil {
 			return "", fmt.Errorf("download %s: %w", f.version.Name, err)
 		}
 	}
 	return staged.String(), nil
-}
-
-func (r *Replica) download(ctx context.Context, v s3.Version, dir string) error {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return err
-	}
-	out, err := os.OpenFile(filepath.Join(dir, path.Base(v.Name)), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	err = r.bucket.Download(ctx, v, out)
-	return errors.Join(err, out.Close(), os.Chtimes(out.Name(), v.At, v.At))
 }

@@ -18,16 +18,13 @@ type Predecessor struct {
 // predecessor goes by the bucket where that was read: the owner may have changed since the kit and the copy were made.
 func (r *run) predecessor() Predecessor {
 	p := Predecessor{Host: r.Kit.Host, Config: *r.cfg, LastActive: r.Source.At, Stops: r.bucket != nil}
-	note := func(at time.Time) {
-		p.LastActive = clock.Later(p.LastActive, at)
-	}
-	note(r.Kit.CreatedAt)
+	p.LastActive = clock.Later(p.LastActive, r.Kit.CreatedAt)
 	for _, h := range r.histories {
 		if h.Standing == Replaced {
 			continue
 		}
-		note(h.Newest().At)
-		note(h.record.Server.Started)
+		p.LastActive = clock.Later(p.LastActive, h.Newest().At)
+		p.LastActive = clock.Later(p.LastActive, h.record.Server.Started)
 		if h.record.Server.DataDir != "" {
 			p.Host, p.Config.DataDir = h.record.Server.Host, h.record.Server.DataDir
 		}

@@ -50,8 +50,5 @@ func selectAttachments(tx store.Reader) ([]string, error) {
 	if found, err := hasTable(tx, "room_media"); !found {
 		return nil, err
 	}
-	return store.All(tx, func(row *store.Row) (digest string, err error) {
-		err = row.Scan(&digest)
-		return digest, err
-	}, `SELECT DISTINCT lower(hex(sha256)) FROM room_media`)
+	return store.Column[string](tx, `SELECT DISTINCT lower(hex(sha256)) FROM room_media`)
 }
