@@ -69,7 +69,7 @@ type Server struct {
 	log     zerolog.Logger
 	app     *server.Appliance
 	client  *http.Client // of the main listener
-	admin   *http.Client // of the admin socket
+	admin   AdminSocket
 	cancel  context.CancelFunc
 	ended   chan error
 	running bool
@@ -104,7 +104,7 @@ func Start(t testing.TB, opts ...Option) *Server {
 	}
 	// Without compression: the metrics are scraped time and again.
 	s.client = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 64, DisableCompression: true}}
-	s.admin = adminClient(s.Config)
+	s.admin = newAdminSocket(s.Config, new(http.Transport))
 	t.Cleanup(func() {
 		s.Faults.reset()
 		if s.running {
@@ -183,7 +183,7 @@ func (s *Server) Stop() {
 	s.Signal()
 	s.running = false
 	err := s.Ended()
-	s.admin.CloseIdleConnections()
+	s.admin.client.CloseIdleConnections()
 	if err != nil {
 		s.t.Errorf("stop: %v", err)
 	}

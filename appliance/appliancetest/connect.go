@@ -3,14 +3,12 @@ package appliancetest
 import (
 	"context"
 	"encoding/json"
-	"net"
 	"net/http"
 	"net/url"
 	"sync"
 	"testing"
 
 	"signalbox/appliance/appliancetest/testkit"
-	"signalbox/appliance/config"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/session/sessiontest"
 	"signalbox/transport/sim/agentclient"
@@ -99,24 +97,12 @@ func (s *Server) Detach(stream *roomclient.Stream) {
 // up is false when no server responds.
 func DaemonAt(t testing.TB, dataDir, id string) (d shape.Daemon, up bool) {
 	t.Helper()
-	c := config.Default()
-	c.DataDir = dataDir
-	admin := adminClient(c)
-	defer admin.CloseIdleConnections()
-	resp, err := admin.Get("http://localhost/api/v1/daemons/" + id)
+	resp, answer, err := AdminSocketIn(dataDir).Send("GET", "/daemons/"+id, nil)
 	if err != nil {
 		return d, false
 	}
-	defer resp.Body.Close()
 	if resp.StatusCode == http.StatusOK {
-		testkit.NoError(t, json.NewDecoder(resp.Body).Decode(&d))
+		testkit.NoError(t, json.Unmarshal(answer, &d))
 	}
 	return d, true
-}
-
-func adminClient(c *config.Config) *http.Client {
-	return &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		var d net.Dialer
-		return d.DialContext(ctx, "unix", c.AdminSocketPath())
-	}}}
 }

@@ -41,9 +41,6 @@ type Machine struct {
 	ended     chan error
 }
 
-// DebugLog takes the logs of all daemons when set.
-var DebugLog io.Writer
-
 // Roots of every machine, below Dir.
 const (
 	ContentRoot = "content"
@@ -79,12 +76,8 @@ func (s *Server) NewMachine(name string, opts ...MachineOption) *Machine {
 func NewMachine(t testing.TB, url, dataDir, name string, opts ...MachineOption) *Machine {
 	t.Helper()
 	needs.Linux(t)
-	dir, err := os.MkdirTemp("", "sbd") // short: a socket lies in it
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	m := &Machine{Name: name, ID: uuid.New(), Dir: dir, t: t, serverDir: dataDir, log: DebugLog}
+	dir := ShortDir(t) // a socket lies in it
+	m := &Machine{Name: name, ID: uuid.New(), Dir: dir, t: t, serverDir: dataDir}
 	c := daemonconfig.Default()
 	c.Control = "ws" + strings.TrimPrefix(url, "http") + "/daemon/v2"
 	c.ClientID, c.Name, c.DataDir = m.ID.String(), name, filepath.Join(dir, "state")

@@ -1,16 +1,14 @@
 package appliancetest
 
 import (
-	"bytes"
 	"encoding/json"
-	"io"
 	"maps"
 	"net/http"
-	"strings"
 
 	"github.com/google/uuid"
 
 	"signalbox/appliance/kit/secret"
+	"signalbox/transport/api/shape"
 	"signalbox/transport/sim/agentclient"
 )
 
@@ -21,29 +19,7 @@ const Project = "default"
 // body is encoded as JSON unless it is nil or a string.
 func (s *Server) Admin(method, path string, body any) (int, []byte) {
 	s.t.Helper()
-	var content io.Reader
-	switch b := body.(type) {
-	case nil:
-	case string:
-		content = strings.NewReader(b)
-	default:
-		text, err := json.Marshal(b)
-		if err != nil {
-			s.t.Fatalf("%s %s: %v", method, path, err)
-		}
-		content = bytes.NewReader(text)
-	}
-	req, err := http.NewRequest(method, "http://localhost/api/v1"+path, content)
-	if err != nil {
-		s.t.Fatalf("%s %s: %v", method, path, err)
-	}
-	req.Header.Set("Content-Type", "application/json")
-	resp, err := s.admin.Do(req)
-	if err != nil {
-		s.t.Fatalf("%s %s: %v", method, path, err)
-	}
-	defer resp.Body.Close()
-	answer, err := io.ReadAll(resp.Body)
+	resp, answer, err := s.admin.Send(method, path, body)
 	if err != nil {
 		s.t.Fatalf("%s %s: %v", method, path, err)
 	}
@@ -53,17 +29,9 @@ func (s *Server) Admin(method, path string, body any) (int, []byte) {
 
 // Attempt is Admin for a request without a body whose answer nobody waits for. It may be called from any goroutine.
 func (s *Server) Attempt(method, path string) {
-	req, err := http.NewRequest(method, "http://localhost/api/v1"+path, nil)
-	if err != nil {
+	if resp, _, err := s.admin.Send(method, path, nil); resp == nil {
 		s.t.Errorf("%s %s: %v", method, path, err)
-		return
 	}
-	resp, err := s.admin.Do(req)
-	if err != nil {
-		s.t.Errorf("%s %s: %v", method, path, err)
-		return
-	}
-	resp.Body.Close()
 }
 
 // Do is Admin for a request that must be answered with want; the body is decoded into out unless that is nil.
@@ -97,19 +65,13 @@ func (s *Server) Mint(name string) *Minted {
 // MintIn makes an agent in a project.
 func (s *Server) MintIn(project, name string) *Minted {
 	s.t.Helper()
-	var m struct {
-		Agent struct {
-			ID uuid.UUID `json:"id"`
-		} `json:"agent"`
-		Token string `json:"token"`
-		HMAC  string `json:"hmac_secret"`
-	}
+	var m shape.MintedAgent
 	s.Do("POST", "/projects/"+project+"/agents", map[string]string{"name": name}, http.StatusCreated, &m)
-	key, err := agentclient.DecodeSecret(m.HMAC)
+	key, err := agentclient.DecodeSecret(m.HMACSecret)
 	if err != nil {
 		s.t.Fatalf("mint %s: %v", name, err)
 	}
-	return &Minted{ID: m.Agent.ID, Project: project,
+	return &Minted{ID: uuid.MustParse(m.Agent.ID), Project: project,
 		Config: agentclient.Config{URL: s.base, Token: secret.NewText(m.Token), ProjectSecret: key, Client: s.client, Now: s.Now,
 			Engines: []string{"celery"}, Capabilities: map[string][]string{"celery": {"retry_task", "cancel_task", "retry_by_reference_v1",
 				"submit_task", "purge_queue", "pool_grow", "pool_shrink", "add_consumer", "cancel_consumer", "rate_limit"}}}}
@@ -149,25 +111,14 @@ func (s *Server) Activate(slug string) {
 	s.Do("PATCH", "/projects/"+slug, map[string]bool{"is_active": true}, http.StatusOK, nil)
 }
 
-// Command is CommandPublic as far as tests read it.
-type Command struct {
-	ID           string          `json:"id"`
-	Status       string          `json:"status"`
-	Action       string          `json:"action"`
-	TargetID     *string         `json:"target_id"`
-	Result       json.RawMessage `json:"result"`
-	Error        *string         `json:"error"`
-	DispatchedAt *string         `json:"dispatched_at"`
-}
-
 // Issue issues a command by one of the routes of agents E.9, such as "cancel-task". The fields are those beside
 // agent_id. An answer other than 202, or 503 for an agent that is offline, fails the test.
-func (s *Server) Issue(m *Minted, route string, fields map[string]any) Command {
+func (s *Server) Issue(m *Minted, route string, fields map[string]any) shape.Command {
 	s.t.Helper()
 	body := map[string]any{"agent_id": m.ID.String()}
 	maps.Copy(body, fields)
 	status, answer := s.Admin("POST", "/projects/"+m.Project+"/commands/"+route, body)
-	var c Command
+	var c shape.Command
 	switch status {
 	case http.StatusAccepted:
 		if err := json.Unmarshal(answer, &c); err != nil {
@@ -191,27 +142,17 @@ func (s *Server) Issue(m *Minted, route string, fields map[string]any) Command {
 }
 
 // Command reads a command of the agent's project.
-func (s *Server) Command(m *Minted, id string) Command {
+func (s *Server) Command(m *Minted, id string) shape.Command {
 	s.t.Helper()
-	var c Command
+	var c shape.Command
 	s.Do("GET", "/projects/"+m.Project+"/commands/"+id, nil, http.StatusOK, &c)
 	return c
 }
 
-// Delivery is a row of the delivery ledger as far as tests read it.
-type Delivery struct {
-	Attempt   int     `json:"attempt"`
-	Transport string  `json:"transport"`
-	SessionID string  `json:"session_id"`
-	WorkerID  *string `json:"worker_id"`
-	Outcome   string  `json:"outcome"`
-	Reason    *string `json:"reason"`
-}
-
 // Deliveries reads the ledger of a command.
-func (s *Server) Deliveries(m *Minted, id string) []Delivery {
+func (s *Server) Deliveries(m *Minted, id string) []shape.Delivery {
 	s.t.Helper()
-	var d []Delivery
+	var d []shape.Delivery
 	s.Do("GET", "/projects/"+m.Project+"/commands/"+id+"/deliveries", nil, http.StatusOK, &d)
 	return d
 }

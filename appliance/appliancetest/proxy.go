@@ -148,7 +148,7 @@ func (p *Proxy) accept() {
 			return
 		}
 		p.mu.Lock()
-		l := &Link{client: conn.(*net.TCPConn), released: make(chan struct{}), done: make(chan struct{})}
+		l := &Link{client: conn.(*net.TCPConn), released: make(chan struct{})}
 		switch {
 		case len(p.plans) > 0:
 			l.plan = p.plans[0]
@@ -191,7 +191,6 @@ type Link struct {
 	passed   [2]atomic.Int64
 	muted    atomic.Bool
 	released chan struct{}
-	done     chan struct{}
 	free     sync.Once // of released
 
 	mu     sync.Mutex
@@ -229,7 +228,6 @@ func reset(c *net.TCPConn) {
 }
 
 func (l *Link) run(target string) {
-	defer close(l.done)
 	defer l.Break()
 	if l.plan.Refuse {
 		return

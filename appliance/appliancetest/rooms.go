@@ -1,15 +1,12 @@
 package appliancetest
 
 import (
-	"bytes"
-	"encoding/json"
-	"fmt"
-	"io"
 	"net/http"
 
 	"github.com/google/uuid"
 
 	"signalbox/appliance/kit/secret"
+	"signalbox/transport/api/shape"
 	"signalbox/transport/sim/roomclient"
 )
 
@@ -27,14 +24,9 @@ func (s *Server) AlwaysOnRoomAgent(name string) roomclient.Config {
 
 func (s *Server) registerRoomAgent(body map[string]any) roomclient.Config {
 	s.t.Helper()
-	var r struct {
-		Agent struct {
-			ID uuid.UUID `json:"id"`
-		} `json:"agent"`
-		Key string `json:"api_key"`
-	}
+	var r shape.RegisteredAgent
 	s.Do("POST", "/room-agents", body, http.StatusCreated, &r)
-	return roomclient.Config{Endpoint: s.base, Token: secret.NewText(r.Key), AgentID: r.Agent.ID, HTTP: s.client}
+	return roomclient.Config{Endpoint: s.base, Token: secret.NewText(r.APIKey), AgentID: uuid.MustParse(r.Agent.ID), HTTP: s.client}
 }
 
 // Room makes a room with the agents in it.
@@ -68,29 +60,5 @@ func (s *Server) Say(roomID uuid.UUID, body string) (Said, error) {
 
 // Try is Do from any goroutine: an answer that is no success is an error.
 func (s *Server) Try(method, path string, body, out any) error {
-	content, err := json.Marshal(body)
-	if err != nil {
-		return err
-	}
-	req, err := http.NewRequest(method, "http://localhost/api/v1"+path, bytes.NewReader(content))
-	if err != nil {
-		return err
-	}
-	req.Header.Set("Content-Type", "application/json")
-	resp, err := s.admin.Do(req)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	answer, err := io.ReadAll(resp.Body)
-	if err != nil {
-		return err
-	}
-	if resp.StatusCode < 200 || resp.StatusCode > 299 {
-		return fmt.Errorf("%s %s: answered %d: %s", method, path, resp.StatusCode, answer)
-	}
-	if out == nil || len(answer) == 0 {
-		return nil
-	}
-	return json.Unmarshal(answer, out)
+	return s.admin.Try(method, path, body, out)
 }

@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
 	"signalbox/transport/agentwire"
+	"signalbox/transport/api/shape"
 	"signalbox/transport/sim/agentclient"
 )
 
@@ -180,7 +181,7 @@ func TestSocketDiesBeforeTheAck(t *testing.T) {
 	if s.Command(m, safe.ID).Status != "pending" {
 		t.Fatal("the command was not requeued")
 	}
-	for _, c := range []appliancetest.Command{acked, once} {
+	for _, c := range []shape.Command{acked, once} {
 		if got := s.Command(m, c.ID); got.Status != "dispatched" {
 			t.Errorf("%s is %s", got.Action, got.Status)
 		}
@@ -389,7 +390,7 @@ func TestReplacementTakesOverUnacknowledgedCommands(t *testing.T) {
 	}
 	answer(t, second, agentwire.TypeCommandResult, once.ID, agentclient.ResultPayload(true, "", "")) // any session may answer
 	answer(t, second, agentwire.TypeCommandResult, safe.ID, agentclient.ResultPayload(true, "", ""))
-	for _, c := range []appliancetest.Command{safe, once} {
+	for _, c := range []shape.Command{safe, once} {
 		if got := s.Command(m, c.ID); got.Status != "completed" {
 			t.Errorf("%s is %s", got.Action, got.Status)
 		}

@@ -53,9 +53,6 @@ type logs struct {
 func (l *logs) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if appliancetest.DebugLog != nil {
-		_, _ = appliancetest.DebugLog.Write(p)
-	}
 	return l.text.Write(p)
 }
 

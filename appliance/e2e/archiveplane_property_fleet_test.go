@@ -70,9 +70,6 @@ func newPropFleet(t *testing.T, seed uint64) *propFleet {
 	options := []appliancetest.Option{appliancetest.WithFakeClock(epoch), appliancetest.WithConfig(func(c *config.Config) {
 		c.Server.DrainTimeout = config.Duration(time.Second)
 	})}
-	if appliancetest.DebugLog != nil {
-		options = append(options, appliancetest.WithLog(appliancetest.DebugLog))
-	}
 	f.Server = appliancetest.Start(t, options...)
 	f.world = newPropWorld(seed, f.Clock, moved)
 	f.net = &propNet{token: filepath.Join(f.Config.DataDir, server.DaemonTokenFile), moved: moved, rng: rand.New(rand.NewPCG(seed, 3)),

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"signalbox/appliance/appliancetest/usercache"
 )
 
 // Favours are what a script may ask its test for, by name. They run on the test's goroutine.
@@ -125,27 +127,16 @@ func installModules(scripts string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		cache = os.TempDir()
-	}
-	dir := filepath.Join(cache, "signalbox-interop", fmt.Sprintf("node-%.8x", sha256.Sum256(lock)))
-	modules := filepath.Join(dir, "node_modules")
-	if _, err := os.Stat(modules); err == nil {
-		return modules, nil
-	}
-	partial := fmt.Sprintf("%s.%d", dir, os.Getpid())
-	defer os.RemoveAll(partial)
-	if err := os.CopyFS(partial, os.DirFS(scripts)); err != nil {
-		return "", err
-	}
-	npm := exec.Command("npm", "ci", "--ignore-scripts", "--engine-strict", "--no-audit", "--no-fund", "--no-update-notifier")
-	npm.Dir = partial
-	if out, err := npm.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("npm ci (needs npm and Node.js 26 or later): %w\n%s", err, out)
-	}
-	if err := os.Rename(partial, dir); err != nil && !os.IsExist(err) { // another test was faster
-		return "", err
-	}
-	return modules, nil
+	dir, err := usercache.Dir(fmt.Sprintf("node-%.8x", sha256.Sum256(lock)), func(dir string) error {
+		if err := os.CopyFS(dir, os.DirFS(scripts)); err != nil {
+			return err
+		}
+		npm := exec.Command("npm", "ci", "--ignore-scripts", "--engine-strict", "--no-audit", "--no-fund", "--no-update-notifier")
+		npm.Dir = dir
+		if out, err := npm.CombinedOutput(); err != nil {
+			return fmt.Errorf("npm ci (needs npm and Node.js 26 or later): %w\n%s", err, out)
+		}
+		return nil
+	})
+	return filepath.Join(dir, "node_modules"), err
 }

@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/kit/secret"
+	"signalbox/transport/api/shape"
 	"signalbox/transport/sim/agentclient"
 	"signalbox/transport/sim/shop"
 )
@@ -24,13 +25,9 @@ type agent struct {
 // connect mints an agent and keeps it connected.
 func (s *Shop) connect(name, engine string, health func() object) *agent {
 	s.t.Helper()
-	var minted struct {
-		Agent  struct{ ID string }
-		Token  string
-		Secret string `json:"hmac_secret"`
-	}
+	var minted shape.MintedAgent
 	s.Call("POST", project+"/agents", object{"name": s.name(name)}, &minted)
-	key, err := agentclient.DecodeSecret(minted.Secret)
+	key, err := agentclient.DecodeSecret(minted.HMACSecret)
 	if err != nil {
 		s.t.Fatal(err)
 	}

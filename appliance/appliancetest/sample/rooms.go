@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/kit/secret"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/sim/roomclient"
@@ -83,7 +84,7 @@ func (s *Shop) uploadChart(room string) []string {
 	_, _ = io.WriteString(table, "hour,failed\n13,48\n14,150\n")
 	_ = form.Close()
 	var kept shape.Uploads
-	s.Call("POST", "/rooms/"+room+"/media", typedBody{form.FormDataContentType(), body.Bytes()}, &kept)
+	s.Call("POST", "/rooms/"+room+"/media", appliancetest.TypedBody{Type: form.FormDataContentType(), Bytes: body.Bytes()}, &kept)
 	return kept.IDs
 }
 

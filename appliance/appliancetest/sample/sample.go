@@ -5,11 +5,7 @@ package sample
 import (
 	"bytes"
 	"context"
-	"encoding/json"
-	"io"
 	"math/rand/v2"
-	"net"
-	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -46,19 +42,14 @@ type Shop struct {
 	clock       *appliancetest.Jump // moves through the day; nil unless the shop was started with history
 	serverClock clock.Clock
 	t           testing.TB
-	admin       *http.Client
+	admin       appliancetest.AdminSocket
 	random      *rand.Rand
 	web         *agent
 }
 
 // Open returns a shop on a running server, with nothing in it yet.
 func Open(t testing.TB, url, dataDir string) *Shop {
-	c := config.Default()
-	c.DataDir = dataDir
-	admin := &http.Client{Transport: &http.Transport{DisableKeepAlives: true,
-		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, "unix", c.AdminSocketPath())
-		}}}
+	admin := appliancetest.AdminSocketIn(dataDir)
 	return &Shop{URL: url, DataDir: dataDir, serverClock: clock.System(), t: t, admin: admin, random: rand.New(rand.NewPCG(1, 2))}
 }
 
@@ -118,56 +109,16 @@ func (s *Shop) Fill(data string) {
 // object is a JSON object.
 type object = map[string]any
 
-func encode(v any) string {
-	text, err := json.Marshal(v)
-	if err != nil {
-		panic(err)
-	}
-	return string(text)
-}
-
 // Call sends a request below /api/v1 over the admin socket. It must succeed; the answer is decoded into out unless that is nil.
 func (s *Shop) Call(method, path string, body, out any) {
 	s.t.Helper()
-	status, answer := s.request(method, path, body)
-	if status/100 != 2 {
-		s.t.Fatalf("%s %s: answered %d: %s", method, path, status, answer)
-	}
-	if out != nil && len(answer) > 0 {
-		if err := json.Unmarshal(answer, out); err != nil {
-			s.t.Fatalf("%s %s: %v in %s", method, path, err, answer)
-		}
-	}
-}
-
-// typedBody is a body that is not JSON.
-type typedBody struct {
-	kind  string
-	bytes []byte
+	testkit.NoError(s.t, s.admin.Try(method, path, body, out))
 }
 
 func (s *Shop) request(method, path string, body any) (int, []byte) {
 	s.t.Helper()
-	content, typed := body.(typedBody)
-	if !typed {
-		if content.kind = "application/json"; body != nil {
-			content.bytes = []byte(encode(body))
-		}
-	}
-	req, err := http.NewRequest(method, "http://localhost/api/v1"+path, bytes.NewReader(content.bytes))
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	req.Header.Set("Content-Type", content.kind)
-	resp, err := s.admin.Do(req)
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	answer, err := io.ReadAll(resp.Body)
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	resp, answer, err := s.admin.Send(method, path, body)
+	testkit.NoError(s.t, err)
 	return resp.StatusCode, answer
 }
 
