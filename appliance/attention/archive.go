@@ -65,10 +65,7 @@ func (v survey) readArchive() (*archiveFacts, error) {
 	absentees, errs[3] = src.Policies.Absentees(v.ctx)
 	f.routes, errs[4] = src.Routes.List(v.ctx, false)
 	f.shortfalls, errs[5] = src.Policies.Shortfalls(v.ctx)
-	errs[6] = v.src.Store.View(v.ctx, func(tx store.Reader) (err error) {
-		f.ownNames, err = src.Backups.OwnNames(tx)
-		return err
-	})
+	f.ownNames, errs[6] = store.Get(v.ctx, v.src.Store, src.Backups.OwnNames)
 	if err := cmp.Or(errs[:]...); err != nil {
 		return nil, err
 	}

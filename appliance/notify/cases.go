@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/condition"
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/human"
 	"signalbox/store"
 )
@@ -32,12 +33,7 @@ type Subject struct {
 }
 
 // latest is when the case began or last happened.
-func (x *Subject) latest() time.Time {
-	if x.LastAt.After(x.Since) {
-		return x.LastAt
-	}
-	return x.Since
-}
+func (x *Subject) latest() time.Time { return clock.Later(x.Since, x.LastAt) }
 
 // Wording describes a case to people.
 type Wording struct {

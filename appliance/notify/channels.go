@@ -145,7 +145,7 @@ func (s *Service) UpdateChannel(ctx context.Context, who access.Principal, proje
 	err = s.st.Update(ctx, "change notification channel", func(tx *store.Tx) error {
 		c, err := selectChannel(tx, projectNo, id)
 		if err != nil {
-			return unknown(err, "notification channel")
+			return fault.Named(err, "notification channel")
 		}
 		if keeps && !bytes.Equal(c.Sealed, before.Sealed) {
 			return fault.New(fault.Conflict, "the settings of channel %s have just been changed; try again", c.Name)
@@ -205,7 +205,7 @@ func (s *Service) DeleteChannel(ctx context.Context, who access.Principal, proje
 	return s.st.Update(ctx, "delete notification channel", func(tx *store.Tx) error {
 		c, err := selectChannel(tx, projectNo, id)
 		if err != nil {
-			return unknown(err, "notification channel")
+			return fault.Named(err, "notification channel")
 		}
 		if err := deleteChannel(tx, c.No); err != nil {
 			return err
@@ -228,26 +228,15 @@ func (s *Service) Channels(ctx context.Context, projectNo int64) (out []Channel,
 }
 
 // Channel finds one.
-func (s *Service) Channel(ctx context.Context, projectNo int64, id uuid.UUID) (c Channel, err error) {
-	err = s.st.View(ctx, func(tx store.Reader) (err error) {
-		c, err = selectChannel(tx, projectNo, id)
-		return unknown(err, "notification channel")
-	})
-	return c, err
+func (s *Service) Channel(ctx context.Context, projectNo int64, id uuid.UUID) (Channel, error) {
+	c, err := store.Get(ctx, s.st, func(tx store.Reader) (Channel, error) { return selectChannel(tx, projectNo, id) })
+	return c, fault.Named(err, "notification channel")
 }
 
 // taken words the Conflict of a unique name.
 func taken(err error, what, name string) error {
 	if fault.Is(err, fault.Conflict) {
 		return fault.Wrap(fault.Conflict, err, "name: there is a notification %s %q already", what, name).With("field", "name")
-	}
-	return err
-}
-
-// unknown words a NotFound.
-func unknown(err error, what string) error {
-	if fault.Is(err, fault.NotFound) {
-		return fault.Wrap(fault.NotFound, err, "%s not found", what)
 	}
 	return err
 }

@@ -51,7 +51,7 @@ func (s *Service) Send(ctx context.Context, who access.Principal, p access.Proje
 	err = s.st.Update(ctx, "send notification", func(tx *store.Tx) error {
 		c, err := selectChannel(tx, p.No, channel)
 		if err != nil {
-			return unknown(err, "notification channel")
+			return fault.Named(err, "notification channel")
 		}
 		if err := s.maySend(tx, who, &c, Custom); err != nil {
 			return err
@@ -83,7 +83,7 @@ func channelWithRoom(tx *store.Tx, p *access.Project, id uuid.UUID) (Channel, er
 	c, err := selectChannel(tx, p.No, id)
 	switch {
 	case err != nil:
-		return c, unknown(err, "notification channel")
+		return c, fault.Named(err, "notification channel")
 	case !p.IsActive:
 		return c, fault.New(fault.Conflict, "project %s is archived", p.Slug)
 	case !c.IsEnabled:

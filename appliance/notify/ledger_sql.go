@@ -66,10 +66,6 @@ func canSend(tx store.Reader, ruleNo, channelNo int64) (found bool, err error) {
 		WHERE r.rule_no = ? AND c.channel_no = ? AND r.is_enabled AND c.is_enabled)`, ruleNo, channelNo)
 }
 
-func deleteRestored(tx *store.Tx) error {
-	return tx.Do(`DELETE FROM meta WHERE key = ?`, restoreUnreported)
-}
-
 func selectListeners(tx store.Reader) ([]listener, error) {
 	return store.All(tx, func(row *store.Row) (l listener, err error) {
 		err = row.Scan(&l.channelNo, &l.rule.ProjectNo, &l.rule.Trigger, &l.rule.Pattern)

@@ -15,21 +15,16 @@ import (
 )
 
 // List returns a page of the messages of a project, newest first.
-func (s *Service) List(ctx context.Context, projectNo int64, f Filter, page agent.Page) (out []Notification, err error) {
-	err = s.st.View(ctx, func(tx store.Reader) (err error) {
-		out, err = listNotifications(tx, projectNo, f, page)
-		return err
+func (s *Service) List(ctx context.Context, projectNo int64, f Filter, page agent.Page) ([]Notification, error) {
+	return store.Get(ctx, s.st, func(tx store.Reader) ([]Notification, error) {
+		return listNotifications(tx, projectNo, f, page)
 	})
-	return out, err
 }
 
 // Get finds a message.
-func (s *Service) Get(ctx context.Context, projectNo int64, id uuid.UUID) (n Notification, err error) {
-	err = s.st.View(ctx, func(tx store.Reader) (err error) {
-		n, err = notificationByID(tx, projectNo, id)
-		return unknown(err, "notification")
-	})
-	return n, err
+func (s *Service) Get(ctx context.Context, projectNo int64, id uuid.UUID) (Notification, error) {
+	n, err := store.Get(ctx, s.st, func(tx store.Reader) (Notification, error) { return notificationByID(tx, projectNo, id) })
+	return n, fault.Named(err, "notification")
 }
 
 // Retry has a dead message sent again, under its id and with all its time, and ends the pause of its channel. Conflict when
@@ -38,7 +33,7 @@ func (s *Service) Retry(ctx context.Context, who access.Principal, projectNo int
 	err = s.st.Update(ctx, "retry notification", func(tx *store.Tx) error {
 		var err error
 		if n, err = notificationByID(tx, projectNo, id); err != nil {
-			return unknown(err, "notification")
+			return fault.Named(err, "notification")
 		}
 		c, err := selectChannel(tx, projectNo, n.ChannelID)
 		if err != nil {

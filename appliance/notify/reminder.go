@@ -69,7 +69,7 @@ func (r *round) reportsRestore() bool {
 	}
 	r.steps = append(r.steps, func(tx *store.Tx) error {
 		tx.AfterCommit(func() { l.isRestored = false })
-		return deleteRestored(tx)
+		return store.DeleteMeta(tx, restoreUnreported)
 	})
 	return true
 }

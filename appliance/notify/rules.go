@@ -209,7 +209,7 @@ func (s *Service) activate(tx *store.Tx, who access.Principal, r *SavedRule, act
 func (s *Service) UpdateRule(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID, p RulePatch) (r SavedRule, err error) {
 	err = s.st.Update(ctx, "change notification rule", func(tx *store.Tx) error {
 		if r.Rule, err = selectRule(tx, projectNo, id); err != nil {
-			return unknown(err, "notification rule")
+			return fault.Named(err, "notification rule")
 		}
 		former := r.Excluded
 		fields := p.apply(&r.Rule)
@@ -261,7 +261,7 @@ func (s *Service) DeleteRule(ctx context.Context, who access.Principal, projectN
 	return s.st.Update(ctx, "delete notification rule", func(tx *store.Tx) error {
 		r, err := selectRule(tx, projectNo, id)
 		if err != nil {
-			return unknown(err, "notification rule")
+			return fault.Named(err, "notification rule")
 		}
 		if err := deleteRule(tx, r.No); err != nil {
 			return err

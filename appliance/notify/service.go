@@ -3,7 +3,6 @@ package notify
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -13,7 +12,6 @@ import (
 	"signalbox/appliance/access"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/clock"
-	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/redact"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/kit/wake"
@@ -89,11 +87,8 @@ func New(st, upkeep store.Lane, kinds []ChannelKind, box *secret.Sealer, log *au
 // Start reads the rules, and seals again what was sealed under a previous master secret, so that the previous one can be
 // dropped from the configuration afterwards. unreadable is how many channels no known secret opens.
 func (s *Service) Start(ctx context.Context) (resealed, unreadable int, err error) {
-	var all, again []Channel
-	err = s.st.View(ctx, func(tx store.Reader) (err error) {
-		all, err = queryChannels(tx, "")
-		return err
-	})
+	var again []Channel
+	all, err := store.Get(ctx, s.st, func(tx store.Reader) ([]Channel, error) { return queryChannels(tx, "") })
 	for _, c := range all {
 		switch text, current, err := s.box.Open(c.Sealed, c.ID[:]); {
 		case err != nil:
@@ -133,11 +128,5 @@ func (s *Service) ProjectChanged(tx *store.Tx, p access.Project) error {
 // record appends an audit row of what a principal did.
 func (s *Service) record(tx *store.Tx, who access.Principal, action string, projectNo int64, targetType string, target uuid.UUID,
 	metadata map[string]any) error {
-	meta, err := json.Marshal(metadata)
-	if err != nil {
-		return fault.Wrap(fault.Internal, err, "encode audit metadata of %s", action)
-	}
-	id := target.String()
-	return s.log.Append(tx, who.Did(audit.Entry{ProjectNo: projectNo, Action: action, TargetType: targetType,
-		TargetID: &id, Metadata: meta}))
+	return access.Record(tx, s.log, who, action, projectNo, targetType, target.String(), metadata)
 }

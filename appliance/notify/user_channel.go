@@ -64,12 +64,9 @@ func (s *Service) DeleteUserChannel(ctx context.Context, who access.Principal, p
 
 // TestUserChannel is SendTest for a user's own channel.
 func (s *Service) TestUserChannel(ctx context.Context, who access.Principal, personNo int64) (Notification, error) {
-	var c Channel
-	if err := s.st.View(ctx, func(tx store.Reader) (err error) {
-		c, err = selectUserChannel(tx, personNo)
-		return unknown(err, "notification channel")
-	}); err != nil {
-		return Notification{}, err
+	c, err := store.Get(ctx, s.st, func(tx store.Reader) (Channel, error) { return selectUserChannel(tx, personNo) })
+	if err != nil {
+		return Notification{}, fault.Named(err, "notification channel")
 	}
 	b := newBody(Test, bodyRef{}, "Test of your mention notifications", s.opts.Clock.Now())
 	b.URL = s.link("/mentions")

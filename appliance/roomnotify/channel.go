@@ -92,11 +92,8 @@ func mayAddress(cast *room.Cast, by room.Actor, a *room.Agent) error {
 
 // Resolve implements notify.Guard.
 func (c *Channel) Resolve(ctx context.Context, who access.Principal, s notify.Settings) error {
-	var by room.Actor
-	if err := c.Store.View(ctx, func(tx store.Reader) (err error) {
-		by, err = poster(tx, who)
-		return err
-	}); err != nil {
+	by, err := store.Get(ctx, c.Store, func(tx store.Reader) (room.Actor, error) { return poster(tx, who) })
+	if err != nil {
 		return err
 	}
 	r, err := c.Directory.Find(ctx, by, s.Text("room"))

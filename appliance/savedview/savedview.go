@@ -31,12 +31,8 @@ type Service struct{ st store.Lane }
 func New(st store.Lane) *Service { return &Service{st} }
 
 // List returns a principal's views by name.
-func (s *Service) List(ctx context.Context, principal string) (views []View, err error) {
-	err = s.st.View(ctx, func(tx store.Reader) error {
-		views, err = selectViews(tx, principal)
-		return err
-	})
-	return views, err
+func (s *Service) List(ctx context.Context, principal string) ([]View, error) {
+	return store.Get(ctx, s.st, func(tx store.Reader) ([]View, error) { return selectViews(tx, principal) })
 }
 
 // Save adds a view. To save the same again changes nothing; a name that stands for another page is refused.
