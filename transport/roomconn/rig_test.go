@@ -124,7 +124,6 @@ func newRig(t testing.TB, opts ...option) *rig {
 		cancel()
 		_ = r.group.Drain(ended, 0)
 		r.group.Close()
-		r.server.Close()
 	})
 	return r
 }

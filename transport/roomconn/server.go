@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -67,7 +68,7 @@ type Server struct {
 	metrics  *Metrics
 	opts     Options
 	plane    *session.Plane
-	pings    *pinger
+	opened   atomic.Int64 // sockets so far
 }
 
 const (
@@ -75,8 +76,6 @@ const (
 	maxFrame = 64 << 10
 	// queuedFrames is how many frames may wait for one socket beside the page being written (rooms K).
 	queuedFrames = 64
-	// writeTimeout is the default of Options.WriteTimeout.
-	writeTimeout = 10 * time.Second
 )
 
 // closeCodes follows rooms B.3 and C.7.
@@ -94,11 +93,8 @@ var closeCodes = map[session.Reason]session.CloseCode{
 	session.Panic:           {Code: 1011, Text: "delivery failed"},
 }
 
-// New adds the plane of room agents to the session group. The server's goroutine runs until Close.
+// New adds the plane of room agents to the session group.
 func New(group *session.Group, s Services, o Options) *Server {
-	if o.WriteTimeout <= 0 {
-		o.WriteTimeout = writeTimeout
-	}
 	if s.Clock == nil {
 		s.Clock = clock.System()
 	}
@@ -106,7 +102,7 @@ func New(group *session.Group, s Services, o Options) *Server {
 		s.Metrics = NewMetrics(nil)
 	}
 	v := &Server{agents: s.Agents, registry: s.Registry, feed: s.Feed, clients: s.Clients, clock: s.Clock, log: s.Log,
-		metrics: s.Metrics, refused: s.Refused, opts: o, pings: newPinger(s.Clock)}
+		metrics: s.Metrics, refused: s.Refused, opts: o}
 	v.plane = group.NewPlane(session.Options{
 		Kind:         "room",
 		Outgoing:     session.Text,
@@ -118,8 +114,8 @@ func New(group *session.Group, s Services, o Options) *Server {
 	return v
 }
 
-// Close ends the pings. Drain the session group first.
-func (v *Server) Close() { v.pings.close() }
+// Close has nothing to end: the pings of a socket end with its session.
+func (v *Server) Close() {}
 
 // Routes registers the routes of streams and of what goes with them.
 func (v *Server) Routes(mux transport.Router) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"sync/atomic"
+	"time"
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
@@ -60,8 +61,8 @@ func (v *Server) openSocket(ctx context.Context, s *session.Session, c caller) (
 	}
 	first.release()
 	v.metrics.opened(connection.WebSocket)
-	k.beat()
-	v.pings.add(k)
+	k.lapsesIn(connection.LapseAfter)
+	k.startPings()
 	s.Pull(k)
 	return k, nil
 }
@@ -100,8 +101,9 @@ type socket struct {
 	out  *page // what was returned last
 	last error // the stream is over: what the session ends for
 
-	lapse atomic.Int64 // ticks of the pinger: the connection lapses then, unless it beats
-	place place        // under the pinger's lock
+	// By Clock.Elapsed.
+	lapse    atomic.Int64  // the connection lapses then, unless it beats
+	nextPing time.Duration // owned by the alarm
 }
 
 // Next runs the pump (rooms E.4). The frames it returned before have been written by now.
@@ -124,7 +126,7 @@ func (k *socket) Next(ctx context.Context, maxBytes int) ([][]byte, error) {
 	if end != nil {
 		k.last = session.Fail(reasonOf(end.Code), nil)
 	}
-	k.lapse.Store(k.srv.pings.at(wait))
+	k.lapsesIn(wait)
 	k.out = w
 	if w == nil {
 		return nil, nil
@@ -172,22 +174,12 @@ func (k *socket) OnMessage(_ context.Context, typ session.MessageType, data []by
 		k.session.Wake()
 		return nil
 	}
-	k.beat()
+	k.lapsesIn(connection.LapseAfter)
 	return nil
 }
 
-// beat notes when the connection would lapse without another one.
-func (k *socket) beat() { k.lapse.Store(k.srv.pings.at(connection.LapseAfter)) }
-
-// ping sends one, before the pages that wait; a session that ends takes none.
-func (k *socket) ping() { _ = k.session.Send(pingFrame) }
-
-// look makes the pump find out whether the connection has lapsed.
-func (k *socket) look() { k.session.Wake() }
-
 // OnClose leaves the connection detached (rooms C.4).
 func (k *socket) OnClose(_ context.Context, c session.Closed) {
-	k.srv.pings.remove(k)
 	if c.Answered && c.Reason == session.Draining {
 		k.pump.arrived()
 	}

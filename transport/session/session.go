@@ -78,18 +78,20 @@ type Session struct {
 	flushed chan struct{} // closed by the writer when it has written the last byte
 
 	// Times of sweep.now.
-	heard    atomic.Int64 // last application message, or end of its handling
-	pongDue  atomic.Int64 // 0: no ping is unanswered
-	firstDue atomic.Int64 // 0: no first message is awaited
-	closeDue atomic.Int64 // 0: not closing
-	closedAt atomic.Int64 // when the close frame was written; 0: not yet
-	drainAt  atomic.Int64 // 0: no drain planned
-	busy     atomic.Bool  // a handler runs: pongs wait unread behind it
-	farewell atomic.Bool  // the peer's close frame was read
-	pongs    PongHandler  // owned by the reader; may be nil
-	nextPing int64        // owned by the sweep
-	heapPos  int          // under the sweep's lock; -1 when not in it
-	dueAt    int64        // under the sweep's lock
+	heard    atomic.Int64         // last application message, or end of its handling
+	pongDue  atomic.Int64         // 0: no ping is unanswered
+	firstDue atomic.Int64         // 0: no first message is awaited
+	closeDue atomic.Int64         // 0: not closing
+	closedAt atomic.Int64         // when the close frame was written; 0: not yet
+	drainAt  atomic.Int64         // 0: no drain planned
+	alarmAt  atomic.Int64         // 0: no alarm is set
+	busy     atomic.Bool          // a handler runs: pongs wait unread behind it
+	farewell atomic.Bool          // the peer's close frame was read
+	pongs    PongHandler          // owned by the reader; may be nil
+	ring     func() time.Duration // set before alarmAt
+	nextPing int64                // owned by the sweep
+	heapPos  int                  // under the sweep's lock; -1 when not in it
+	dueAt    int64                // under the sweep's lock
 
 	messagesIn, messagesOut atomic.Uint64
 

@@ -15,8 +15,8 @@ import (
 // pings spread over two seconds are a hundred rounds a second, not five thousand.
 const sweepGrain = 10 * time.Millisecond
 
-// sweep calls each session when its next time comes: ping, pong wait, idle, first message, drain, end of closing. It is
-// one goroutine and one timer for all sessions. Messages do not move a session in the heap; when it comes up it looks at
+// sweep calls each session when its next time comes: ping, pong wait, idle, first message, alarm, drain, end of closing.
+// It is one goroutine and one timer for all sessions. Messages do not move a session in the heap; when it comes up it looks at
 // what has happened and says when to come back.
 type sweep struct {
 	clock clock.Clock
@@ -151,7 +151,21 @@ func (s *Session) check(now int64) int64 {
 		}
 		s.maybePing(now, &next)
 	}
+	if next.passed(s.alarmAt.Load(), now) {
+		s.alarmAt.Store(now + int64(s.ring()))
+		next.passed(s.alarmAt.Load(), now)
+	}
 	return int64(next)
+}
+
+// SetAlarm is for a plane with times of its own. It has ring called after wait, and again after each wait that ring returns,
+// which must be positive, until the session closes. ring runs on the sweep's goroutine and must not block. Call it once.
+func (s *Session) SetAlarm(wait time.Duration, ring func() time.Duration) {
+	w := s.plane.group.sweep
+	due := w.now() + int64(wait)
+	s.ring = ring
+	s.alarmAt.Store(due)
+	w.schedule(s, due)
 }
 
 // drainAnswerWait is how long a drain waits for the answer to a close frame: about a round trip. Everybody else waits
