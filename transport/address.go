@@ -65,25 +65,14 @@ func ResolveClient(r *http.Request, trusted *Networks) netip.Addr {
 		return peer
 	}
 	// Several header lines are one list in their order.
-	lines := r.Header.Values("X-Forwarded-For")
+	list := strings.Join(r.Header.Values("X-Forwarded-For"), ",")
 	client := peer
-	for i := len(lines) - 1; i >= 0; i-- {
-		rest := lines[i]
-		for rest != "" {
-			entry := rest
-			if comma := strings.LastIndexByte(rest, ','); comma >= 0 {
-				entry, rest = rest[comma+1:], rest[:comma]
-			} else {
-				rest = ""
-			}
-			if entry = strings.TrimSpace(entry); entry == "" {
-				continue
-			}
+	for list != "" && trusted.Contains(client) {
+		comma := strings.LastIndexByte(list, ',')
+		if entry := strings.TrimSpace(list[comma+1:]); entry != "" {
 			client = parseAddr(entry)
-			if !trusted.Contains(client) {
-				return client
-			}
 		}
+		list = list[:max(comma, 0)]
 	}
 	return client
 }
@@ -96,9 +85,7 @@ func parseAddr(s string) netip.Addr {
 	} else if strings.HasPrefix(s, "[") && strings.HasSuffix(s, "]") {
 		s = s[1 : len(s)-1]
 	}
-	if zone := strings.IndexByte(s, '%'); zone >= 0 {
-		s = s[:zone]
-	}
+	s, _, _ = strings.Cut(s, "%")
 	addr, err := netip.ParseAddr(s)
 	if err != nil {
 		return netip.Addr{}

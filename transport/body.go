@@ -85,12 +85,10 @@ func (b *Bodies) Middleware(next http.Handler) http.Handler {
 		case errors.Is(err, errStreamed):
 			refuseBody(w, r, limit.exceeded(reasonStreamed))
 		case errors.Is(err, errBuffers):
-			w.Header().Set("Connection", "close")
-			WriteError(w, r, &fault.Error{Code: fault.Unavailable, Msg: "too many request bodies at once",
+			refuseBody(w, r, &fault.Error{Code: fault.Unavailable, Msg: "too many request bodies at once",
 				Retry: time.Second})
 		case err != nil:
-			w.Header().Set("Connection", "close")
-			WriteError(w, r, fault.Wrap(fault.Invalid, err, "the request body broke off"))
+			refuseBody(w, r, fault.Wrap(fault.Invalid, err, "the request body broke off"))
 		default:
 			r.Body = io.NopCloser(bytes.NewReader(body.data))
 			r.ContentLength = int64(len(body.data))

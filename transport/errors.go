@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"net/http"
 	"strconv"
@@ -18,32 +19,31 @@ import (
 // Class is what one fault code means on each way out of the process.
 type Class struct {
 	Status int // HTTP status
-	Close  int // WebSocket close code where a plane has none of its own
 	Exit   int // exit code of a command line client
 }
 
 // classes is the one table of them; its test walks fault.All.
 var classes = map[fault.Code]Class{
-	fault.Internal:        {http.StatusInternalServerError, 1011, 1},
-	fault.Invalid:         {http.StatusUnprocessableEntity, 1008, 2},
-	fault.Unauthenticated: {http.StatusUnauthorized, 1008, 4},
-	fault.Forbidden:       {http.StatusForbidden, 1008, 4},
-	fault.IPDenied:        {http.StatusForbidden, 1008, 4},
-	fault.ProjectInactive: {http.StatusForbidden, 1008, 4},
-	fault.NotFound:        {http.StatusNotFound, 1008, 3},
-	fault.Conflict:        {http.StatusConflict, 1008, 5},
-	fault.Stale:           {http.StatusConflict, 1008, 5},
-	fault.TooLarge:        {http.StatusRequestEntityTooLarge, 1009, 2},
-	fault.RateLimited:     {http.StatusTooManyRequests, 1013, 8},
-	fault.Incompatible:    {http.StatusUpgradeRequired, 1008, 1},
-	fault.AdapterError:    {http.StatusBadGateway, 1011, 1},
-	fault.AgentOffline:    {http.StatusServiceUnavailable, 1013, 8},
-	fault.Timeout:         {http.StatusGatewayTimeout, 1013, 7},
-	fault.Unavailable:     {http.StatusServiceUnavailable, 1013, 8},
-	fault.Canceled:        {statusClientClosed, 1001, 1},
-	fault.OutcomeUnknown:  {http.StatusInternalServerError, 1011, 1},
-	fault.Corrupt:         {http.StatusInternalServerError, 1011, 1},
-	fault.Gone:            {http.StatusGone, 1008, 3},
+	fault.Internal:        {http.StatusInternalServerError, 1},
+	fault.Invalid:         {http.StatusUnprocessableEntity, 2},
+	fault.Unauthenticated: {http.StatusUnauthorized, 4},
+	fault.Forbidden:       {http.StatusForbidden, 4},
+	fault.IPDenied:        {http.StatusForbidden, 4},
+	fault.ProjectInactive: {http.StatusForbidden, 4},
+	fault.NotFound:        {http.StatusNotFound, 3},
+	fault.Conflict:        {http.StatusConflict, 5},
+	fault.Stale:           {http.StatusConflict, 5},
+	fault.TooLarge:        {http.StatusRequestEntityTooLarge, 2},
+	fault.RateLimited:     {http.StatusTooManyRequests, 8},
+	fault.Incompatible:    {http.StatusUpgradeRequired, 1},
+	fault.AdapterError:    {http.StatusBadGateway, 1},
+	fault.AgentOffline:    {http.StatusServiceUnavailable, 8},
+	fault.Timeout:         {http.StatusGatewayTimeout, 7},
+	fault.Unavailable:     {http.StatusServiceUnavailable, 8},
+	fault.Canceled:        {statusClientClosed, 1},
+	fault.OutcomeUnknown:  {http.StatusInternalServerError, 1},
+	fault.Corrupt:         {http.StatusInternalServerError, 1},
+	fault.Gone:            {http.StatusGone, 3},
 }
 
 // statusClientClosed is what nobody reads: the caller has gone. It keeps such requests apart in logs and counts.
@@ -96,10 +96,7 @@ func WriteError(w http.ResponseWriter, r *http.Request, err error) {
 // WriteErrorAs is WriteError for the places where the protocol wants another status than the table's.
 func WriteErrorAs(w http.ResponseWriter, r *http.Request, status int, err error) {
 	code := fault.CodeOf(err)
-	var fe *fault.Error
-	if errors.As(err, &fe) && fe.Retry > 0 {
-		w.Header().Set("Retry-After", strconv.FormatInt(ceilSeconds(fe.Retry), 10))
-	}
+	SetRetryAfter(w, err)
 	env := Envelope{Error: string(code), Message: fault.Message(err), Details: fault.Details(err)}
 	env.Detail = env.Message
 	if code == fault.Invalid {
@@ -111,15 +108,18 @@ func WriteErrorAs(w http.ResponseWriter, r *http.Request, status int, err error)
 	writeEnvelope(w, status, env)
 }
 
+// SetRetryAfter tells when to come back, if the error says so.
+func SetRetryAfter(w http.ResponseWriter, err error) {
+	if e, ok := errors.AsType[*fault.Error](err); ok && e.Retry > 0 {
+		w.Header().Set("Retry-After", strconv.FormatInt(ceilSeconds(e.Retry), 10))
+	}
+}
+
 // validationDetail returns the detail array of an Invalid error, and its details without the carrier key.
 func validationDetail(msg string, details map[string]any) (any, map[string]any) {
 	if items, ok := details[detailKey]; ok {
-		rest := make(map[string]any, len(details))
-		for k, v := range details {
-			if k != detailKey {
-				rest[k] = v
-			}
-		}
+		rest := maps.Clone(details)
+		delete(rest, detailKey)
 		return items, rest
 	}
 	if _, ok := details["error"]; ok { // an admission refusal: the object is the detail (agents E.5)
@@ -186,13 +186,20 @@ func ceilSeconds(d time.Duration) int64 { return int64(math.Ceil(d.Seconds())) }
 // LogFailure logs a failed request with the cause, which the caller is not told. What callers do wrong, and that they have gone away,
 // is for debugging only.
 func LogFailure(log zerolog.Logger, r *http.Request, err error, hasGone bool, msg string) {
-	level := zerolog.DebugLevel
-	switch code := fault.CodeOf(err); {
-	case hasGone:
-	case code == fault.Unavailable:
-		level = zerolog.WarnLevel
-	case code == fault.Internal, code == fault.Corrupt, code == fault.OutcomeUnknown:
-		level = zerolog.ErrorLevel
+	level := LevelOf(err)
+	if hasGone {
+		level = zerolog.DebugLevel
 	}
 	log.WithLevel(level).Err(err).Str("request", RequestID(r.Context())).Str("method", r.Method).Str("path", r.URL.Path).Msg(msg)
+}
+
+// LevelOf is the log level that a failure deserves.
+func LevelOf(err error) zerolog.Level {
+	switch fault.CodeOf(err) {
+	case fault.Unavailable:
+		return zerolog.WarnLevel
+	case fault.Internal, fault.Corrupt, fault.OutcomeUnknown:
+		return zerolog.ErrorLevel
+	}
+	return zerolog.DebugLevel
 }

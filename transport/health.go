@@ -65,7 +65,6 @@ func (r *Readiness) Reason(ctx context.Context) string {
 	return ""
 }
 
-// Health is the answer of all four health routes.
 // Health is the response of the health checks.
 type Health struct {
 	Status string `json:"status"`

@@ -129,13 +129,13 @@ func (c *headConn) Write(p []byte) (int, error) {
 
 // lengthRefusal is the whole response to an unparseable Content-Length.
 func lengthRefusal() []byte {
-	rec := &missBody{missWriter: missWriter{header: http.Header{}}}
+	rec := NewRecorder()
 	WriteError(rec, &http.Request{}, errBadLength)
 	var out bytes.Buffer
 	out.WriteString("HTTP/1.1 413 Request Entity Too Large\r\nConnection: close\r\n")
 	_ = rec.header.Write(&out) // a buffer takes all
 	out.WriteString("\r\n")
-	out.Write(rec.body.Bytes())
+	out.Write(rec.Bytes())
 	return out.Bytes()
 }
 

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"time"
 
@@ -107,15 +108,7 @@ func RequestIDs(next http.Handler) http.Handler {
 }
 
 func validRequestID(id string) bool {
-	if id == "" || len(id) > maxRequestID {
-		return false
-	}
-	for i := range len(id) {
-		if id[i] < 0x20 || id[i] > 0x7e {
-			return false
-		}
-	}
-	return true
+	return id != "" && len(id) <= maxRequestID && !strings.ContainsFunc(id, func(c rune) bool { return c < 0x20 || c > 0x7e })
 }
 
 func newRequestID() string {
@@ -270,15 +263,9 @@ func Hosts(allowed []string) Middleware {
 		}
 	}
 	ok := func(host string) bool {
-		if exact[host] {
-			return true
-		}
-		for _, suffix := range below {
-			if suffix == "" || len(host) > len(suffix) && strings.HasSuffix(host, suffix) {
-				return true
-			}
-		}
-		return false
+		return exact[host] || slices.ContainsFunc(below, func(suffix string) bool {
+			return suffix == "" || len(host) > len(suffix) && strings.HasSuffix(host, suffix)
+		})
 	}
 	return func(next http.Handler) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

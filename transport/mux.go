@@ -32,14 +32,14 @@ func Mux(mux *http.ServeMux) http.Handler {
 			mux.ServeHTTP(w, r)
 			return
 		}
-		miss := &missWriter{header: http.Header{}}
+		miss := NewRecorder()
 		h.ServeHTTP(miss, r)
 		switch {
-		case miss.status == http.StatusMethodNotAllowed:
-			RefuseMethod(w, r, miss.header.Get("Allow"))
-		case miss.status >= 300 && miss.status < 400:
-			w.Header().Set("Location", miss.header.Get("Location"))
-			w.WriteHeader(miss.status)
+		case miss.Status == http.StatusMethodNotAllowed:
+			RefuseMethod(w, r, miss.Header().Get("Allow"))
+		case miss.Status >= 300 && miss.Status < 400:
+			w.Header().Set("Location", miss.Header().Get("Location"))
+			w.WriteHeader(miss.Status)
 		default:
 			WriteError(w, r, fault.New(fault.NotFound, "no such path"))
 		}
@@ -52,21 +52,18 @@ func RefuseMethod(w http.ResponseWriter, r *http.Request, allow string) {
 	writeStatus(w, r, http.StatusMethodNotAllowed, "method_not_allowed", "this path does not take the method "+r.Method)
 }
 
-// missWriter learns how net/http would have answered a request without a route.
-type missWriter struct {
-	header http.Header
-	status int
+// Recorder keeps an answer that goes to no client.
+type Recorder struct {
+	bytes.Buffer     // the body
+	Status       int // 0 unless WriteHeader was called
+	header       http.Header
 }
 
-func (m *missWriter) Header() http.Header         { return m.header }
-func (m *missWriter) Write(p []byte) (int, error) { return len(p), nil }
-func (m *missWriter) WriteHeader(status int)      { m.status = status }
+// NewRecorder returns an empty one.
+func NewRecorder() *Recorder { return &Recorder{header: http.Header{}} }
 
-// missBody keeps the body too.
-type missBody struct {
-	missWriter
-	body bytes.Buffer
-}
+// Header implements http.ResponseWriter.
+func (r *Recorder) Header() http.Header { return r.header }
 
-// Write keeps p.
-func (m *missBody) Write(p []byte) (int, error) { return m.body.Write(p) }
+// WriteHeader implements http.ResponseWriter.
+func (r *Recorder) WriteHeader(status int) { r.Status = status }

@@ -16,7 +16,7 @@ const (
 )
 
 // RateBucket admits at most limit hits per key within any window that slides with time. Refused hits do not count. It
-// is local to the process, safe for concurrent use, and bounded: hits are kept as a ring of at most limit times per key,
+// is local to the process, safe for concurrent use, and bounded: at most limit times are kept per key,
 // and beyond 10,000 keys with a hit in the window new keys are refused.
 type RateBucket struct {
 	name   string
@@ -29,13 +29,11 @@ type RateBucket struct {
 	used *list.List               // by newest hit, oldest first: those that have left the window are at the front
 }
 
-// hits is a ring of elapsed times, oldest at head.
+// hits are those of one key.
 type hits struct {
 	key    string
-	ring   []time.Duration
-	head   int
-	n      int
-	newest time.Duration
+	times  []time.Duration // elapsed, oldest first
+	newest time.Duration   // even if it was refunded
 }
 
 // NewRateBucket returns a bucket. name stands in the message of its refusals; a limit of zero or less admits everything.
@@ -66,13 +64,13 @@ func (b *RateBucket) Allow(key string) error {
 		b.keys[key] = e
 	}
 	h := e.Value.(*hits)
-	for h.n > 0 && now-h.ring[h.head] >= b.window {
-		h.pop()
+	for len(h.times) > 0 && now-h.times[0] >= b.window {
+		h.times = h.times[1:]
 	}
-	if h.n >= b.limit {
-		return b.refusal(h.ring[h.head] + b.window - now)
+	if len(h.times) >= b.limit {
+		return b.refusal(h.times[0] + b.window - now)
 	}
-	h.push(now, b.limit)
+	h.times, h.newest = append(h.times, now), now
 	b.used.MoveToBack(e)
 	return nil
 }
@@ -83,7 +81,7 @@ func (b *RateBucket) Refund(key string) {
 	defer b.mu.Unlock()
 	if e, known := b.keys[key[:min(len(key), maxRateKeyLen)]]; known {
 		h := e.Value.(*hits)
-		h.n = max(h.n-1, 0)
+		h.times = h.times[:max(len(h.times)-1, 0)]
 	}
 }
 
@@ -105,25 +103,4 @@ func (b *RateBucket) refusal(wait time.Duration) error {
 	err := fault.New(fault.RateLimited, "too many requests; retry in %d seconds (%s)", seconds, b.name)
 	err.Retry = time.Duration(seconds) * time.Second
 	return err
-}
-
-func (h *hits) pop() {
-	h.head = (h.head + 1) % len(h.ring)
-	h.n--
-}
-
-// firstRing is the room a new key gets: most addresses connect a few times a minute.
-const firstRing = 4
-
-func (h *hits) push(at time.Duration, limit int) {
-	if h.n == len(h.ring) {
-		grown := make([]time.Duration, min(max(2*h.n, firstRing), limit))
-		for i := range h.n {
-			grown[i] = h.ring[(h.head+i)%len(h.ring)]
-		}
-		h.ring, h.head = grown, 0
-	}
-	h.ring[(h.head+h.n)%len(h.ring)] = at
-	h.n++
-	h.newest = at
 }

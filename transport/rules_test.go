@@ -262,7 +262,7 @@ func TestClassesCoverEveryCode(t *testing.T) {
 			t.Errorf("%s has no class", code)
 			continue
 		}
-		if c.Status < 400 || c.Status > 599 || c.Close < 1000 || c.Close > 4999 || c.Exit < 1 || c.Exit > 8 {
+		if c.Status < 400 || c.Status > 599 || c.Exit < 1 || c.Exit > 8 {
 			t.Errorf("%s: %+v", code, c)
 		}
 	}

@@ -40,7 +40,6 @@ const (
 // has a goroutine only while there is something to look at, so thousands of idle agents cost a map entry each.
 type feeds struct {
 	ws   *WebSocket
-	hub  *wake.Hub
 	stop func()          // ends retries
 	over <-chan struct{} // closed by stop
 	wg   sync.WaitGroup  // of the looks under way
@@ -71,9 +70,9 @@ type feed struct {
 	again   bool
 }
 
-func newFeeds(ws *WebSocket, hub *wake.Hub) *feeds {
+func newFeeds(ws *WebSocket) *feeds {
 	over := make(chan struct{})
-	return &feeds{ws: ws, hub: hub, over: over, stop: sync.OnceFunc(func() { close(over) }), agents: map[int64]*feed{}}
+	return &feeds{ws: ws, over: over, stop: sync.OnceFunc(func() { close(over) }), agents: map[int64]*feed{}}
 }
 
 // enter counts a session in.
@@ -83,18 +82,18 @@ func (f *feeds) enter(p agent.Peer) {
 	a := f.agents[p.AgentNo]
 	if a == nil {
 		a = &feed{feeds: f, no: p.AgentNo, id: p.AgentID}
-		a.watch = f.hub.Notify(agent.AgentKey(p.AgentNo), a.kick)
+		a.watch = f.ws.Hub.Notify(agent.AgentKey(p.AgentNo), a.kick)
 		f.agents[p.AgentNo] = a
 	}
 	a.refs++
-	f.ws.commands.Connected(p)
+	f.ws.Commands.Connected(p)
 }
 
 // leave counts a session out.
 func (f *feeds) leave(p agent.Peer) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.ws.commands.Disconnected(p)
+	f.ws.Commands.Disconnected(p)
 	a := f.agents[p.AgentNo]
 	if a.refs--; a.refs == 0 {
 		a.retired.Store(true)
@@ -130,7 +129,7 @@ func (a *feed) kick() {
 		return
 	}
 	a.running = true
-	a.feeds.wg.Go(loop.Track(a.feeds.ws.clock, "command feed", a.run))
+	a.feeds.wg.Go(loop.Track(a.feeds.ws.Clock, "command feed", a.run))
 }
 
 func (a *feed) run() {
@@ -152,13 +151,13 @@ func (a *feed) run() {
 // pause waits before another try, and reports whether the agent still has a session to try for. No claim would find
 // the agent revoked meanwhile, so that is looked at here.
 func (a *feed) pause(d time.Duration) bool {
-	t := a.feeds.ws.clock.NewTimer(d)
+	t := a.feeds.ws.Clock.NewTimer(d)
 	defer t.Stop()
-	watch := a.feeds.hub.Watch(agent.AgentKey(a.no))
+	watch := a.feeds.ws.Hub.Watch(agent.AgentKey(a.no))
 	defer watch.Stop()
 	for {
 		a.expel()
-		if loop.Wait(context.Background(), a.feeds.ws.clock, t.C(), watch.C(), a.feeds.over) {
+		if loop.Wait(context.Background(), a.feeds.ws.Clock, t.C(), watch.C(), a.feeds.over) {
 			return len(a.feeds.ws.slots.newestFirst(a.id)) > 0
 		}
 		select {
@@ -185,7 +184,7 @@ func (a *feed) look() (retry time.Duration) {
 	}
 	proofs := a.proofs.Load()
 	outranked := func() bool { return a.proofs.Load() != proofs }
-	began := a.feeds.ws.clock.Elapsed()
+	began := a.feeds.ws.Clock.Elapsed()
 	sessions := a.feeds.ws.slots.newestFirst(a.id)
 	var served *wsConn             // the first
 	stated := map[string]bool{}    // engines whose contract a served session states
@@ -210,7 +209,7 @@ func (a *feed) look() (retry time.Duration) {
 		case errors.Is(err, errBacklog):
 			return backlogRetry
 		case err != nil:
-			a.feeds.ws.log.Warn().Err(err).Str(fieldAgent, a.id.String()).Msg("commands not claimed")
+			a.feeds.ws.Log.Warn().Err(err).Str(fieldAgent, a.id.String()).Msg("commands not claimed")
 			if fault.Is(err, fault.Corrupt) {
 				return 0
 			}
@@ -232,8 +231,8 @@ func (a *feed) look() (retry time.Duration) {
 		}
 	}
 	if served != nil {
-		unfit := func() bool { return outranked() || !served.freshAt(a.feeds.ws.clock.Elapsed()) }
-		a.parked, a.unpark = served, a.feeds.ws.commands.Park(served.peer,
+		unfit := func() bool { return outranked() || !served.freshAt(a.feeds.ws.Clock.Elapsed()) }
+		a.parked, a.unpark = served, a.feeds.ws.Commands.Park(served.peer,
 			command.ClaimRequest{Limit: 1, RetryEngines: served.retryEngines, Serves: served.serves, Stop: served.session.Context().Done(), Outranked: unfit})
 	}
 	return 0
@@ -252,7 +251,7 @@ func probeStale(sessions []*wsConn, at time.Duration) {
 func (a *feed) expel() {
 	ctx, cancel := context.WithTimeout(context.Background(), cleanupTimeout)
 	defer cancel()
-	err := a.feeds.ws.directory.CheckAlive(ctx, a.no)
+	err := a.feeds.ws.Directory.CheckAlive(ctx, a.no)
 	if fault.Is(err, fault.Unauthenticated) || fault.Is(err, fault.ProjectInactive) {
 		a.closeRevoked()
 	}
@@ -267,8 +266,8 @@ func (a *feed) closeRevoked() {
 // offer claims for one session until nothing is left that it may take, or it must show life again. It returns false when the
 // agent is revoked or its project archived, and errBacklog when the session must take first what it has.
 func (a *feed) offer(ctx context.Context, c *wsConn, asOf time.Duration, request command.ClaimRequest) (welcome bool, err error) {
-	commands := a.feeds.ws.commands
-	for ; ; asOf = a.feeds.ws.clock.Elapsed() {
+	commands := a.feeds.ws.Commands
+	for ; ; asOf = a.feeds.ws.Clock.Elapsed() {
 		if !c.freshAt(asOf) {
 			c.probe()
 			a.expel()
@@ -277,7 +276,7 @@ func (a *feed) offer(ctx context.Context, c *wsConn, asOf time.Duration, request
 		if c.session.QueuedBytes() > maxBacklogBytes {
 			return true, errBacklog
 		}
-		a.feeds.ws.retries.Supply(ctx, c.peer, c.retryEngines)
+		a.feeds.ws.BulkRetries.Supply(ctx, c.peer, c.retryEngines)
 		got, err := commands.ClaimPending(ctx, c.peer, request)
 		if err != nil {
 			return true, err
@@ -304,8 +303,8 @@ func (a *feed) deliver(ctx context.Context, c *wsConn, claimed []command.Claimed
 		}
 	}
 	if len(sent) > 0 {
-		if err := a.feeds.ws.commands.MarkSent(ctx, sent...); err != nil {
-			a.feeds.ws.log.Warn().Err(err).Msg("delivery not marked as sent")
+		if err := a.feeds.ws.Commands.MarkSent(ctx, sent...); err != nil {
+			a.feeds.ws.Log.Warn().Err(err).Msg("delivery not marked as sent")
 		}
 	}
 }
@@ -316,15 +315,15 @@ func (a *feed) handOver(ctx context.Context, c *wsConn, cmd command.Claimed) (qu
 	ws := a.feeds.ws
 	payload, err := command.WirePayload(cmd.Command, cmd.TimeoutSeconds)
 	if err != nil {
-		ws.log.Error().Err(err).Str(fieldCommand, cmd.Command.ID.String()).Msg("command could not be signed")
-		err = ws.commands.SignFailed(ctx, cmd)
+		ws.Log.Error().Err(err).Str(fieldCommand, cmd.Command.ID.String()).Msg("command could not be signed")
+		err = ws.Commands.SignFailed(ctx, cmd)
 	} else if err = c.sendCommand(cmd, payload); err != nil {
-		err = ws.commands.SendFailed(ctx, cmd, "the connection was closing: "+err.Error())
+		err = ws.Commands.SendFailed(ctx, cmd, "the connection was closing: "+err.Error())
 	} else {
 		return true
 	}
 	if err != nil {
-		ws.log.Warn().Err(err).Str(fieldCommand, cmd.Command.ID.String()).Msg("failed delivery not recorded")
+		ws.Log.Warn().Err(err).Str(fieldCommand, cmd.Command.ID.String()).Msg("failed delivery not recorded")
 	}
 	return false
 }

@@ -15,10 +15,8 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
-	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/secret"
-	"signalbox/appliance/kit/wake"
 	"signalbox/transport"
 	"signalbox/transport/agentwire"
 )
@@ -37,19 +35,12 @@ type LongPollOptions struct {
 
 // LongPoll serves the two long-poll routes. Create it with NewLongPoll.
 type LongPoll struct {
-	opts      LongPollOptions
-	gate      *Gate
-	directory Directory
-	router    Router
-	commands  Commands
-	retries   BulkRetries
-	hub       *wake.Hub
-	clock     clock.Clock
-	log       zerolog.Logger
-	metrics   *Metrics
-	registry  *lpRegistry[*lpState]
-	room      *uploadRoom
-	worker    string // X-Z4J-LongPoll-Worker
+	Services
+	opts     LongPollOptions
+	gate     *Gate
+	registry *lpRegistry[*lpState]
+	room     uploadRoom
+	worker   string // X-Z4J-LongPoll-Worker
 }
 
 // lpState is what a valid session holds beside its place in the registry.
@@ -94,8 +85,7 @@ func (s *lpState) setRetry(engines []string) {
 
 // NewLongPoll makes the transport.
 func NewLongPoll(gate *Gate, s Services, o LongPollOptions) *LongPoll {
-	l := &LongPoll{opts: o, gate: gate, directory: s.Directory, router: s.Router, commands: s.Commands, hub: s.Hub,
-		retries: s.BulkRetries, clock: s.Clock, log: s.Log, metrics: s.Metrics,
+	l := &LongPoll{Services: s, opts: o, gate: gate,
 		registry: newLPRegistry[*lpState](o.Limits, s.Clock), room: newUploadRoom(), worker: strconv.Itoa(os.Getpid())}
 	s.Metrics.watchLongPoll(l)
 	return l
@@ -126,8 +116,8 @@ func (l *LongPoll) guarded(serve func(http.ResponseWriter, *http.Request) error)
 		if err == nil {
 			return
 		}
-		if code := fault.CodeOf(err); code == fault.Internal || code == fault.Corrupt || code == fault.OutcomeUnknown {
-			l.log.Error().Err(err).Str("path", r.URL.Path).Str("request", transport.RequestID(r.Context())).Msg("long-poll request failed")
+		if transport.LevelOf(err) == zerolog.ErrorLevel {
+			l.Log.Error().Err(err).Str("path", r.URL.Path).Str("request", transport.RequestID(r.Context())).Msg("long-poll request failed")
 		}
 		transport.WriteError(w, r, err)
 	}
@@ -153,7 +143,7 @@ func (l *LongPoll) lease(id agent.Identity, r *http.Request, probe bool) (*lpSes
 	s, err := l.registry.acquire(id.Agent.ID, nonce, probe, func(before agentwire.Accepted) *lpState {
 		b := binding(l.opts.ProjectSecret, id, nonce)
 		peer := peerOf(id, agent.LongPoll, nonce, "")
-		peer.SessionStartedAt = l.clock.Now()
+		peer.SessionStartedAt = l.Clock.Now()
 		return &lpState{peer: peer,
 			remote: transport.AddrKey(transport.ClientAddr(r.Context())),
 			signer: agentwire.NewSigner(b), verifier: agentwire.ResumeVerifier(b, before)}
@@ -175,12 +165,12 @@ func (l *LongPoll) identify(w http.ResponseWriter, id agent.Identity) {
 // Sessions lists the valid sessions of an agent, in no order.
 func (l *LongPoll) Sessions(agentID uuid.UUID) []command.SessionInfo {
 	var out []command.SessionInfo
-	l.registry.sessions(agentID, func(s *lpSession[*lpState], i lpInfo) {
+	l.registry.sessions(agentID, func(s *lpSession[*lpState]) {
 		s.State.mu.Lock()
 		retry := s.State.retry
 		s.State.mu.Unlock()
-		out = append(out, command.SessionInfo{Transport: agent.LongPoll, Session: i.nonce, Remote: s.State.remote,
-			ConnectedAt: i.opened, LastFrameAt: i.lastUse, RetryEngines: retry, Polling: i.polling})
+		out = append(out, command.SessionInfo{Transport: agent.LongPoll, Session: s.Nonce, Remote: s.State.remote,
+			ConnectedAt: s.opened, LastFrameAt: s.lastUse, RetryEngines: retry, Polling: s.polls > 0})
 	})
 	return out
 }
@@ -192,15 +182,13 @@ func (l *LongPoll) Count() int { return l.registry.size() }
 func draining(ctx context.Context) bool { return errors.Is(context.Cause(ctx), transport.ErrDraining) }
 
 // readBody reads the whole body; its size was bounded before the handler.
-func readBody(r *http.Request) ([]byte, error) {
+func readBody(r *http.Request) (body []byte, err error) {
 	if r.ContentLength >= 0 {
-		buf := make([]byte, r.ContentLength)
-		if _, err := io.ReadFull(r.Body, buf); err != nil {
-			return nil, fault.Wrap(fault.Invalid, err, "the request body broke off")
-		}
-		return buf, nil
+		body = make([]byte, r.ContentLength)
+		_, err = io.ReadFull(r.Body, body)
+	} else {
+		body, err = io.ReadAll(r.Body)
 	}
-	body, err := io.ReadAll(r.Body)
 	if err != nil {
 		return nil, fault.Wrap(fault.Invalid, err, "the request body broke off")
 	}

@@ -3,7 +3,6 @@ package agentconn
 import (
 	"context"
 	"net/http"
-	"strconv"
 	"time"
 
 	"signalbox/appliance/agent"
@@ -73,7 +72,7 @@ func (l *LongPoll) serveCommands(w http.ResponseWriter, r *http.Request) error {
 	defer l.registry.release(s)
 	if p.probe() {
 		if p.hasFeat {
-			if err := l.directory.StoreRuntimeFeatures(r.Context(), s.State.peer, p.features); err != nil {
+			if err := l.Directory.StoreRuntimeFeatures(r.Context(), s.State.peer, p.features); err != nil {
 				return err
 			}
 		}
@@ -103,23 +102,23 @@ func (l *LongPoll) pull(ctx context.Context, id agent.Identity, s *lpSession[*lp
 	s.State.setRetry(p.retry)
 	l.registry.polling(s, 1)
 	defer l.registry.polling(s, -1)
-	watch := l.hub.Watch(agent.AgentKey(id.Agent.No))
+	watch := l.Hub.Watch(agent.AgentKey(id.Agent.No))
 	defer watch.Stop()
-	over := l.clock.NewTimer(p.wait)
+	over := l.Clock.NewTimer(p.wait)
 	defer over.Stop()
-	due := l.clock.NewTimer(p.wait + time.Hour) // reset whenever a redispatch is known to come due
+	due := l.Clock.NewTimer(p.wait + time.Hour) // reset whenever a redispatch is known to come due
 	defer due.Stop()
 	request := command.ClaimRequest{Limit: p.max, RetryEngines: p.retry, Redispatch: true, Stop: s.Gone()}
-	arrived := l.clock.Elapsed()
-	stale := func() bool { return l.clock.Elapsed()-arrived > pollFreshFor }
+	arrived := l.Clock.Elapsed()
+	stale := func() bool { return l.Clock.Elapsed()-arrived > pollFreshFor }
 	parked := request
 	parked.Outranked = stale
 	for last := p.wait == 0; ; {
 		if err := s.Err(); err != nil {
 			return nil, nil, err
 		}
-		l.retries.Supply(ctx, s.State.peer, p.retry)
-		got, err := l.commands.ClaimPending(ctx, s.State.peer, request)
+		l.BulkRetries.Supply(ctx, s.State.peer, p.retry)
+		got, err := l.Commands.ClaimPending(ctx, s.State.peer, request)
 		if len(got.Claimed) > 0 { // whatever came after them, what was claimed is delivered
 			frames, sent = l.sign(s, got.Claimed)
 			return frames, sent, nil
@@ -142,7 +141,7 @@ func (l *LongPoll) pull(ctx context.Context, id agent.Identity, s *lpSession[*lp
 		if got.NextDue != nil {
 			due.ResetAt(*got.NextDue)
 		}
-		leave := l.commands.Park(s.State.peer, parked)
+		leave := l.Commands.Park(s.State.peer, parked)
 		request.Outranked = nil
 		select {
 		case <-watch.C():
@@ -175,7 +174,7 @@ func interrupted(ctx context.Context) error {
 // sign makes the frames of claimed commands. A command that cannot be signed ends as failed, so that the trouble is
 // visible instead of a timeout.
 func (l *LongPoll) sign(s *lpSession[*lpState], claimed []command.Claimed) (frames [][]byte, sent []int64) {
-	now := frameTime(l.clock)
+	now := frameTime(l.Clock)
 	for _, c := range claimed {
 		payload, err := command.WirePayload(c.Command, c.TimeoutSeconds)
 		if err != nil {
@@ -191,9 +190,9 @@ func (l *LongPoll) sign(s *lpSession[*lpState], claimed []command.Claimed) (fram
 func (l *LongPoll) signFailed(c command.Claimed, cause error) {
 	ctx, cancel := context.WithTimeout(context.Background(), cleanupTimeout)
 	defer cancel()
-	l.log.Error().Err(cause).Str(fieldCommand, c.Command.ID.String()).Msg("command could not be signed")
-	if err := l.commands.SignFailed(ctx, c); err != nil {
-		l.log.Error().Err(err).Str(fieldCommand, c.Command.ID.String()).Msg("failed signature not recorded")
+	l.Log.Error().Err(cause).Str(fieldCommand, c.Command.ID.String()).Msg("command could not be signed")
+	if err := l.Commands.SignFailed(ctx, c); err != nil {
+		l.Log.Error().Err(err).Str(fieldCommand, c.Command.ID.String()).Msg("failed signature not recorded")
 	}
 }
 
@@ -201,8 +200,8 @@ func (l *LongPoll) signFailed(c command.Claimed, cause error) {
 func (l *LongPoll) markSent(deliveries []int64) {
 	ctx, cancel := context.WithTimeout(context.Background(), cleanupTimeout)
 	defer cancel()
-	if err := l.commands.MarkSent(ctx, deliveries...); err != nil {
-		l.log.Warn().Err(err).Msg("delivery not marked as sent")
+	if err := l.Commands.MarkSent(ctx, deliveries...); err != nil {
+		l.Log.Warn().Err(err).Msg("delivery not marked as sent")
 	}
 }
 
@@ -221,5 +220,3 @@ func writeFrames(w http.ResponseWriter, frames [][]byte) {
 	}
 	writeJSON(w, append(b, `]}`...))
 }
-
-func appendInt(b []byte, n int) []byte { return strconv.AppendInt(b, int64(n), 10) }

@@ -3,6 +3,7 @@ package agentconn
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"runtime/debug"
 	"time"
@@ -46,18 +47,8 @@ func (u *upload) count(verdict agent.Verdict, message string) {
 }
 
 func (u *upload) body() []byte {
-	b := append([]byte(nil), `{"accepted":`...)
-	b = appendInt(b, u.accepted)
-	b = append(b, `,"rejected":`...)
-	b = appendInt(b, u.rejected)
-	b = append(b, `,"errors":[`...)
-	for i, e := range u.errors {
-		if i > 0 {
-			b = append(b, ',')
-		}
-		b = rawjson.AppendString(b, e)
-	}
-	return append(b, `],"error_code":null}`...)
+	b := fmt.Appendf(nil, `{"accepted":%d,"rejected":%d,"errors":`, u.accepted, u.rejected)
+	return append(agentwire.AppendStrings(b, u.errors), `,"error_code":null}`...)
 }
 
 // serveEvents is POST /api/v1/agent/events. The 200 is the acknowledgement: everything it counts as accepted is
@@ -142,7 +133,7 @@ func (l *LongPoll) ingest(ctx context.Context, c caller, id agent.Identity, s *l
 		return err
 	}
 	if failure == nil && len(verified) == 0 { // no dispatch would notice a revocation that came while the body did
-		return l.directory.CheckAlive(ctx, id.Agent.No)
+		return l.Directory.CheckAlive(ctx, id.Agent.No)
 	}
 	if failure != nil {
 		// The marker comes first: whatever happens next, no later frame of this session is accepted.
@@ -157,7 +148,7 @@ func (l *LongPoll) ingest(ctx context.Context, c caller, id agent.Identity, s *l
 		}
 	}
 	if failure != nil {
-		l.metrics.verifyFailures.WithLabelValues(string(agent.LongPoll)).Inc()
+		l.Metrics.verifyFailures.WithLabelValues(string(agent.LongPoll)).Inc()
 		return fault.Wrap(fault.Stale, failure, "frame verification failed; reconnect with a fresh nonce and the connect probe")
 	}
 	return nil
@@ -171,7 +162,7 @@ func (l *LongPoll) verify(s *lpSession[*lpState], frames [][]byte, answer *uploa
 	if err := s.Err(); err != nil {
 		return nil, err
 	}
-	now := frameTime(l.clock)
+	now := frameTime(l.Clock)
 	size := 0
 	for _, text := range frames {
 		f, err := agentwire.ParseFrame(text)
@@ -226,10 +217,10 @@ func (l *LongPoll) dispatch(ctx context.Context, id agent.Identity, s *lpSession
 		closeFrames(verified[:len(group)])
 		verified = verified[len(group):]
 	}
-	if s.State.touchDue(l.clock.Now()) {
-		if err := l.directory.TouchLongPoll(ctx, peer); err != nil {
+	if s.State.touchDue(l.Clock.Now()) {
+		if err := l.Directory.TouchLongPoll(ctx, peer); err != nil {
 			s.State.touchFailed()
-			l.log.Warn().Err(err).Str(fieldAgent, id.Agent.ID.String()).Msg("liveness of a long-poll agent not written")
+			l.Log.Warn().Err(err).Str(fieldAgent, id.Agent.ID.String()).Msg("liveness of a long-poll agent not written")
 		}
 	}
 	return nil
@@ -243,12 +234,12 @@ func (l *LongPoll) route(ctx context.Context, peer agent.Peer, verified []agentw
 		if v == nil {
 			return
 		}
-		l.log.Error().Interface("panic", v).Bytes("stack", debug.Stack()).Str(fieldAgent, peer.AgentID.String()).
+		l.Log.Error().Interface("panic", v).Bytes("stack", debug.Stack()).Str(fieldAgent, peer.AgentID.String()).
 			Msg("panic while frames were dispatched")
 		outcomes = make([]agent.Outcome, len(verified))
 		for i := range outcomes {
 			outcomes[i] = agent.Outcome{Verdict: agent.Transient, Message: string(verified[i].Type) + ": internal error"}
 		}
 	}()
-	return l.router.Dispatch(ctx, peer, domainFrames(verified))
+	return l.Router.Dispatch(ctx, peer, domainFrames(verified))
 }

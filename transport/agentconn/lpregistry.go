@@ -205,15 +205,8 @@ func (r *lpRegistry[S]) size() int {
 	return r.total
 }
 
-// lpInfo is what others may know of a session.
-type lpInfo struct {
-	nonce           string
-	opened, lastUse time.Time
-	polling         bool
-}
-
-// sessions lists the valid sessions of the agent.
-func (r *lpRegistry[S]) sessions(agent uuid.UUID, each func(*lpSession[S], lpInfo)) {
+// sessions visits the valid sessions of the agent under the registry's lock, so each may read all their fields.
+func (r *lpRegistry[S]) sessions(agent uuid.UUID, each func(*lpSession[S])) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	a := r.agents[agent]
@@ -223,7 +216,7 @@ func (r *lpRegistry[S]) sessions(agent uuid.UUID, each func(*lpSession[S], lpInf
 	r.expire(a, r.clock.Now())
 	for _, s := range a.entries {
 		if !s.marker {
-			each(s, lpInfo{nonce: s.Nonce, opened: s.opened, lastUse: s.lastUse, polling: s.polls > 0})
+			each(s)
 		}
 	}
 	r.forget(agent, a)

@@ -126,7 +126,7 @@ func TestSettingTheClockNeitherEndsNorSparesAnLPSession(t *testing.T) {
 		}
 		f.release(s)
 		left := func() int {
-			f.sessions(f.agent, func(*lpSession[*bounds], lpInfo) {})
+			f.sessions(f.agent, func(*lpSession[*bounds]) {})
 			return f.size()
 		}
 		f.clock.Step(24 * time.Hour)
@@ -220,14 +220,14 @@ func TestLPPollingIsVisible(t *testing.T) {
 	s := f.want("a", false, nil)
 	f.polling(s, 1)
 	seen := 0
-	f.sessions(f.agent, func(_ *lpSession[*bounds], i lpInfo) {
-		if i.nonce == "a" && i.polling {
+	f.sessions(f.agent, func(i *lpSession[*bounds]) {
+		if i.Nonce == "a" && i.polls > 0 {
 			seen++
 		}
 	})
 	f.polling(s, -1)
-	f.sessions(f.agent, func(_ *lpSession[*bounds], i lpInfo) {
-		if !i.polling {
+	f.sessions(f.agent, func(i *lpSession[*bounds]) {
+		if i.polls <= 0 {
 			seen++
 		}
 	})

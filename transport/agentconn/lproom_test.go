@@ -33,7 +33,5 @@ func TestUploadRoom(t *testing.T) {
 	for _, done := range []func(){a1, a2, b1, c1} {
 		done()
 	}
-	if u.total != 0 || len(u.peers) != 0 {
-		t.Errorf("left: %d bytes, %d peers", u.total, len(u.peers))
-	}
+	take(a, 1<<30, true) // which fits only if nothing is left
 }

@@ -1,7 +1,6 @@
 package agentconn
 
 import (
-	"cmp"
 	"slices"
 	"sync"
 
@@ -15,18 +14,17 @@ type slots[C comparable] struct {
 	replace  func(old, next C) // when not nil, runs under the lock when next takes the slot of old
 
 	mu     sync.Mutex
-	agents map[uuid.UUID]map[string]slotEntry[C]
-	serial uint64
+	agents map[uuid.UUID][]slot[C] // oldest first
 	total  int
 }
 
-type slotEntry[C comparable] struct {
+type slot[C comparable] struct {
+	worker string
 	conn   C
-	serial uint64 // grows with each registration: the newest session has the highest
 }
 
 func newSlots[C comparable](perAgent int) *slots[C] {
-	return &slots[C]{perAgent: perAgent, agents: map[uuid.UUID]map[string]slotEntry[C]{}}
+	return &slots[C]{perAgent: perAgent, agents: map[uuid.UUID][]slot[C]{}}
 }
 
 // register puts the connection into its slot and returns the one it replaces, if any. ok is false when the agent has
@@ -34,23 +32,21 @@ func newSlots[C comparable](perAgent int) *slots[C] {
 func (s *slots[C]) register(agent uuid.UUID, worker string, conn C) (replaced C, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	workers := s.agents[agent]
-	old, occupied := workers[worker]
-	if !occupied && s.perAgent > 0 && len(workers) >= s.perAgent {
+	taken := s.agents[agent]
+	switch i := slices.IndexFunc(taken, func(e slot[C]) bool { return e.worker == worker }); {
+	case i >= 0:
+		replaced = taken[i].conn
+		if s.replace != nil {
+			s.replace(replaced, conn)
+		}
+		taken = slices.Delete(taken, i, i+1)
+	case s.perAgent > 0 && len(taken) >= s.perAgent:
 		return replaced, false
-	}
-	if workers == nil {
-		workers = map[string]slotEntry[C]{}
-		s.agents[agent] = workers
-	}
-	if !occupied {
+	default:
 		s.total++
-	} else if s.replace != nil {
-		s.replace(old.conn, conn)
 	}
-	s.serial++
-	workers[worker] = slotEntry[C]{conn: conn, serial: s.serial}
-	return old.conn, true
+	s.agents[agent] = append(taken, slot[C]{worker, conn})
+	return replaced, true
 }
 
 // unregister takes the connection out of its slot. mine is false when a newer connection holds the slot by now: the
@@ -58,32 +54,25 @@ func (s *slots[C]) register(agent uuid.UUID, worker string, conn C) (replaced C,
 func (s *slots[C]) unregister(agent uuid.UUID, worker string, conn C) (mine, last bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	workers := s.agents[agent]
-	entry, ok := workers[worker]
-	if !ok || entry.conn != conn {
+	i := slices.Index(s.agents[agent], slot[C]{worker, conn})
+	if i < 0 {
 		return false, false
 	}
-	delete(workers, worker)
+	s.agents[agent] = slices.Delete(s.agents[agent], i, i+1)
 	s.total--
-	if len(workers) == 0 {
+	if last = len(s.agents[agent]) == 0; last {
 		delete(s.agents, agent)
-		return true, true
 	}
-	return true, false
+	return true, last
 }
 
 // newestFirst returns the agent's connections, the most recently registered one first.
 func (s *slots[C]) newestFirst(agent uuid.UUID) []C {
 	s.mu.Lock()
-	entries := make([]slotEntry[C], 0, len(s.agents[agent]))
-	for _, e := range s.agents[agent] {
-		entries = append(entries, e)
-	}
-	s.mu.Unlock()
-	slices.SortFunc(entries, func(a, b slotEntry[C]) int { return cmp.Compare(b.serial, a.serial) })
-	conns := make([]C, len(entries))
-	for i, e := range entries {
-		conns[i] = e.conn
+	defer s.mu.Unlock()
+	conns := make([]C, 0, len(s.agents[agent]))
+	for _, e := range slices.Backward(s.agents[agent]) {
+		conns = append(conns, e.conn)
 	}
 	return conns
 }

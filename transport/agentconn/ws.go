@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/kit/wake"
 	"signalbox/transport"
@@ -55,19 +56,13 @@ type WebSocketOptions struct {
 
 // WebSocket serves /ws/agent. Create it with NewWebSocket; it is an http.Handler.
 type WebSocket struct {
-	opts      WebSocketOptions
-	plane     *session.Plane
-	gate      *Gate
-	directory Directory
-	router    Router
-	commands  Commands
-	retries   BulkRetries
-	clock     clock.Clock
-	log       zerolog.Logger
-	metrics   *Metrics
-	slots     *slots[*wsConn]
-	feeds     *feeds
-	epochs    epochs
+	Services
+	opts   WebSocketOptions
+	plane  *session.Plane
+	gate   *Gate
+	slots  *slots[*wsConn]
+	feeds  *feeds
+	epochs epochs
 }
 
 // Services are what both transports are wired to.
@@ -84,10 +79,9 @@ type Services struct {
 
 // NewWebSocket adds the agent plane to the session group.
 func NewWebSocket(group *session.Group, gate *Gate, s Services, o WebSocketOptions) *WebSocket {
-	w := &WebSocket{opts: o, gate: gate, directory: s.Directory, router: s.Router, commands: s.Commands,
-		retries: s.BulkRetries, clock: s.Clock, log: s.Log, metrics: s.Metrics, slots: newSlots[*wsConn](o.PerAgentCap)}
+	w := &WebSocket{Services: s, opts: o, gate: gate, slots: newSlots[*wsConn](o.PerAgentCap)}
 	w.slots.replace = (*wsConn).followedBy
-	w.feeds = newFeeds(w, s.Hub)
+	w.feeds = newFeeds(w)
 	w.plane = group.NewPlane(session.Options{
 		Kind:              "agent",
 		Outgoing:          session.Binary,
@@ -152,9 +146,12 @@ func (w *WebSocket) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 
 // handshake is agents B.2 from step 2 on.
 func (w *WebSocket) handshake(ctx context.Context, s *session.Session, c caller) (session.Handler, error) {
-	id, err := w.admit(ctx, c)
+	if err := w.gate.admitAddress(ctx, c); err != nil {
+		return nil, closeFor(err)
+	}
+	id, err := w.gate.authenticate(ctx, c, true)
 	if err != nil {
-		return nil, err
+		return nil, closeFor(err)
 	}
 	s.SetPrincipal(id.Agent.ID.String())
 	_, first, err := s.ReadFirst(w.opts.FirstFrame)
@@ -170,7 +167,7 @@ func (w *WebSocket) handshake(ctx context.Context, s *session.Session, c caller)
 		return nil, session.Fail(session.Incompatible, nil)
 	}
 	if agent.IsSkewed(hello.AgentVersion, w.opts.Version) { // only advice (agents B.2 step 6)
-		w.log.Warn().Str(fieldAgent, id.Agent.ID.String()).Str("agent_version", hello.AgentVersion).
+		w.Log.Warn().Str(fieldAgent, id.Agent.ID.String()).Str("agent_version", hello.AgentVersion).
 			Str("brain_version", w.opts.Version).Msg("agent of another version connects")
 	}
 	sessionID := uuid.New()
@@ -180,29 +177,18 @@ func (w *WebSocket) handshake(ctx context.Context, s *session.Session, c caller)
 	others := slices.DeleteFunc(w.slots.newestFirst(id.Agent.ID), func(c *wsConn) bool { return c.peer.Worker == conn.peer.Worker })
 	all := inventoryOf(slices.Insert(others, 0, conn))
 	stored.Engines, stored.Schedulers, stored.Capabilities = all.Engines, all.Schedulers, all.Capabilities
-	if conn.connectedAt, err = w.directory.MarkOnline(ctx, conn.peer, stored); err != nil {
+	if conn.connectedAt, err = w.Directory.MarkOnline(ctx, conn.peer, stored); err != nil {
 		return nil, closeFor(err)
 	}
 	conn.rowAt = conn.connectedAt
-	ack := agentwire.AppendHelloAck(nil, frameTime(w.clock), agentwire.HelloAck{BrainVersion: w.opts.Version, AgentID: id.Agent.ID,
+	ack := agentwire.AppendHelloAck(nil, frameTime(w.Clock), agentwire.HelloAck{BrainVersion: w.opts.Version, AgentID: id.Agent.ID,
 		ProjectID: id.Project.ID, SessionID: sessionID, Heartbeat: w.opts.Heartbeat, MaxFrameBytes: w.opts.MaxFrame})
 	if err := w.enter(ctx, conn, ack); err != nil {
 		return nil, err
 	}
-	w.log.Info().Str(fieldAgent, id.Agent.ID.String()).Str(fieldProject, id.Project.Slug).Str("worker", conn.peer.Worker).
+	w.Log.Info().Str(fieldAgent, id.Agent.ID.String()).Str(fieldProject, id.Project.Slug).Str("worker", conn.peer.Worker).
 		Str("peer", s.Peer()).Str("version", hello.AgentVersion).Str("framework", hello.Framework).Msg("agent connected")
 	return conn, nil
-}
-
-func (w *WebSocket) admit(ctx context.Context, c caller) (agent.Identity, error) {
-	if err := w.gate.admitAddress(ctx, c); err != nil {
-		return agent.Identity{}, closeFor(err)
-	}
-	id, err := w.gate.authenticate(ctx, c, true)
-	if err != nil {
-		return agent.Identity{}, closeFor(err)
-	}
-	return id, nil
 }
 
 // closeFor turns the error of a check into the reason the session ends for.
@@ -238,7 +224,7 @@ func (w *WebSocket) enter(ctx context.Context, conn *wsConn, ack []byte) error {
 		w.leave(conn, agent.EndConnectionLost)
 		return err
 	}
-	if err := w.directory.CheckAlive(ctx, conn.peer.AgentNo); err != nil {
+	if err := w.Directory.CheckAlive(ctx, conn.peer.AgentNo); err != nil {
 		reason := session.Revoked
 		if c := fault.CodeOf(err); c != fault.Unauthenticated && c != fault.ProjectInactive {
 			reason = session.Internal
@@ -246,7 +232,7 @@ func (w *WebSocket) enter(ctx context.Context, conn *wsConn, ack []byte) error {
 		w.leave(conn, agent.EndConnectionLost)
 		return session.Fail(reason, err)
 	}
-	go loop.Track(w.clock, "agent's first frame", conn.awaitProof)()
+	go loop.Track(w.Clock, "agent's first frame", conn.awaitProof)()
 	return nil
 }
 
@@ -269,8 +255,8 @@ func (w *WebSocket) leave(conn *wsConn, why agent.EndReason) {
 func (w *WebSocket) offline(conn *wsConn, last bool, why agent.EndReason) {
 	ctx, cancel := context.WithTimeout(context.Background(), cleanupTimeout)
 	defer cancel()
-	if err := w.directory.WorkerOffline(ctx, conn.peer, last, conn.rowAt, why); err != nil {
-		w.log.Warn().Err(err).Str(fieldAgent, conn.peer.AgentID.String()).Msg("worker disconnect not recorded")
+	if err := w.Directory.WorkerOffline(ctx, conn.peer, last, conn.rowAt, why); err != nil {
+		w.Log.Warn().Err(err).Str(fieldAgent, conn.peer.AgentID.String()).Msg("worker disconnect not recorded")
 	}
 	if why != agent.EndServerRestart { // all connections are about to close, and their processes will be back
 		w.syncInventory(conn.peer)
@@ -288,12 +274,12 @@ func inventoryOf(newestFirst []*wsConn) (all agent.Inventory) {
 func (w *WebSocket) syncInventory(p agent.Peer) {
 	ctx, cancel := context.WithTimeout(context.Background(), cleanupTimeout)
 	defer cancel()
-	err := w.directory.SyncInventory(ctx, p, func() (agent.Inventory, bool) {
+	err := w.Directory.SyncInventory(ctx, p, func() (agent.Inventory, bool) {
 		conns := w.slots.newestFirst(p.AgentID)
 		return inventoryOf(conns), len(conns) > 0
 	})
 	if err != nil {
-		w.log.Warn().Err(err).Str(fieldAgent, p.AgentID.String()).Msg("agent inventory not recorded")
+		w.Log.Warn().Err(err).Str(fieldAgent, p.AgentID.String()).Msg("agent inventory not recorded")
 	}
 }
 
@@ -313,16 +299,10 @@ func (w *WebSocket) Count() int { return w.slots.count() }
 func domainHello(h *agentwire.Hello) agent.Hello {
 	out := agent.Hello{ProtocolVersion: h.ProtocolVersion, AgentVersion: h.AgentVersion, Framework: h.Framework,
 		Engines: h.Engines, Schedulers: h.Schedulers, Capabilities: h.Capabilities, Host: h.Host,
-		RuntimeFeatures: h.RuntimeFeatures, WorkerStartedAt: h.WorkerStartedAt}
-	if h.WorkerID != nil {
-		out.WorkerID = *h.WorkerID
-	}
-	if h.WorkerRole != nil {
-		out.WorkerRole = *h.WorkerRole
-	}
+		RuntimeFeatures: h.RuntimeFeatures, WorkerStartedAt: h.WorkerStartedAt,
+		WorkerID: optional.Value(h.WorkerID), WorkerRole: optional.Value(h.WorkerRole)}
 	if h.WorkerPID != nil {
-		pid := int(*h.WorkerPID)
-		out.WorkerPID = &pid
+		out.WorkerPID = new(int(*h.WorkerPID))
 	}
 	return out
 }

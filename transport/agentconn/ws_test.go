@@ -221,7 +221,7 @@ func TestRevocationReachesASlowPeer(t *testing.T) {
 	f.Release()
 	s := o.ws.slots.newestFirst(o.identity.Agent.ID)[0].session
 	o.revoked.Store(true)
-	o.ws.feeds.hub.Wake(agent.AgentKey(o.identity.Agent.No))
+	o.ws.Hub.Wake(agent.AgentKey(o.identity.Agent.No))
 	<-s.Context().Done()
 	if s.Reason() != session.Revoked {
 		t.Errorf("the session ended as %s", s.Reason())

@@ -17,6 +17,7 @@ import (
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/refusal"
 	"signalbox/transport/agentwire"
@@ -71,21 +72,11 @@ type wsConn struct {
 func newWSConn(w *WebSocket, s *session.Session, id agent.Identity, h *agentwire.Hello, sessionID uuid.UUID) *wsConn {
 	c := &wsConn{ws: w, session: s, name: id.Agent.Name, space: make(chan struct{}, 1)}
 	c.opened, c.acks.delay = time.Now(), w.opts.CommitDelay
-	worker := ""
-	if h.WorkerID != nil {
-		worker = *h.WorkerID
-	}
-	if h.WorkerRole != nil {
-		c.role = *h.WorkerRole
-	}
-	c.peer = peerOf(id, agent.WebSocket, sessionID.String(), worker)
+	c.role = optional.Value(h.WorkerRole)
+	c.peer = peerOf(id, agent.WebSocket, sessionID.String(), optional.Value(h.WorkerID))
 	c.peer.Host = cmp.Or(h.HostName, id.Agent.Name)
-	if h.WorkerPID != nil {
-		c.peer.PID = int(*h.WorkerPID)
-	}
-	if h.WorkerStartedAt != nil {
-		c.peer.ProcessStartedAt = *h.WorkerStartedAt
-	}
+	c.peer.PID = int(optional.Value(h.WorkerPID))
+	c.peer.ProcessStartedAt = optional.Value(h.WorkerStartedAt)
 	for engine, tokens := range h.Capabilities {
 		if slices.Contains(tokens, action.RetryByReference) {
 			c.retryEngines = append(c.retryEngines, engine)
@@ -94,10 +85,10 @@ func newWSConn(w *WebSocket, s *session.Session, id agent.Identity, h *agentwire
 	slices.Sort(c.retryEngines)
 	c.adapters = agent.Inventory{Engines: h.Engines, Schedulers: h.Schedulers, Capabilities: h.Capabilities}
 	c.serves = command.Serves(c.adapters)
-	c.epoch = w.epochs.next(w.clock.Now().UnixMicro())
+	c.epoch = w.epochs.next(w.Clock.Now().UnixMicro())
 	b := binding(w.opts.ProjectSecret, id, c.peer.Session)
 	c.verifier, c.signer = agentwire.NewVerifier(b), agentwire.NewSigner(b)
-	c.lastFrame.Store(w.clock.Now().UnixNano())
+	c.lastFrame.Store(w.Clock.Now().UnixNano())
 	c.heard()
 	return c
 }
@@ -124,16 +115,16 @@ func (c *wsConn) OnMessage(ctx context.Context, _ session.MessageType, data []by
 	if err != nil {
 		return session.Fail(session.Protocol, err)
 	}
-	now := c.ws.clock.Now()
+	now := c.ws.Clock.Now()
 	c.lastFrame.Store(now.UnixNano())
 	if f.Unsigned() { // a further hello: no liveness, no answer
 		f.Release()
 		return nil
 	}
-	if err := c.verifier.Verify(&f, frameTime(c.ws.clock)); err != nil {
+	if err := c.verifier.Verify(&f, frameTime(c.ws.Clock)); err != nil {
 		f.Release()
 		if agentwire.IsSignatureClass(err) {
-			c.ws.metrics.verifyFailures.WithLabelValues(string(agent.WebSocket)).Inc()
+			c.ws.Metrics.verifyFailures.WithLabelValues(string(agent.WebSocket)).Inc()
 			c.refused(unverified(err, c.name))
 			return session.Fail(session.Signature, err)
 		}
@@ -225,13 +216,13 @@ func (c *wsConn) dispatch(group []agentwire.Frame) {
 		return
 	}
 	c.flushDeferred()
-	c.answerAll(group, c.ws.router.Dispatch(context.Background(), c.peer, domainFrames(group)))
+	c.answerAll(group, c.ws.Router.Dispatch(context.Background(), c.peer, domainFrames(group)))
 }
 
 // containPanic has a panic in a frame's handling end this session, and nothing else.
 func (c *wsConn) containPanic() {
 	if v := recover(); v != nil {
-		c.ws.log.Error().Interface("panic", v).Str(fieldAgent, c.peer.AgentID.String()).Msg("panic while frames were dispatched")
+		c.ws.Log.Error().Interface("panic", v).Str(fieldAgent, c.peer.AgentID.String()).Msg("panic while frames were dispatched")
 		c.session.CloseErr(session.Fail(session.Panic, fmt.Errorf("panic: %v", v)))
 	}
 }
@@ -287,7 +278,7 @@ func (c *wsConn) prove() {
 
 // awaitProof opens the session for commands when its time is over. It ends with the session.
 func (c *wsConn) awaitProof() {
-	if loop.Sleep(c.session.Context(), c.ws.clock, provenAfter) {
+	if loop.Sleep(c.session.Context(), c.ws.Clock, provenAfter) {
 		c.prove()
 	}
 }
@@ -296,7 +287,7 @@ func (c *wsConn) awaitProof() {
 func (c *wsConn) send(typ agentwire.Type, id string, payload []byte) error {
 	c.signing.Lock()
 	defer c.signing.Unlock()
-	return c.session.Send(c.signer.Sign(frameTime(c.ws.clock), typ, id, payload))
+	return c.session.Send(c.signer.Sign(frameTime(c.ws.Clock), typ, id, payload))
 }
 
 // pruneUnacked is after how many unacknowledged commands those whose time is over are forgotten.
@@ -304,7 +295,7 @@ const pruneUnacked = 256
 
 // over reports whether the command's deadline has passed: it has timed out, and is not given back after that.
 func (c *wsConn) over(cmd command.Claimed) bool {
-	return cmd.Command.TimeoutAt.Before(c.ws.clock.Now())
+	return cmd.Command.TimeoutAt.Before(c.ws.Clock.Now())
 }
 
 // sendCommand sends a claimed command and remembers it until it is acknowledged if another session may get it.
@@ -358,8 +349,8 @@ func (c *wsConn) OnClose(ctx context.Context, closed session.Closed) {
 		if c.over(cmd) {
 			continue
 		}
-		if err := c.ws.commands.SendFailed(ctx, cmd, "connection ended before the agent acknowledged: "+closed.Reason.String()); err != nil {
-			c.ws.log.Warn().Err(err).Str(fieldCommand, id).Msg("unacknowledged command not requeued")
+		if err := c.ws.Commands.SendFailed(ctx, cmd, "connection ended before the agent acknowledged: "+closed.Reason.String()); err != nil {
+			c.ws.Log.Warn().Err(err).Str(fieldCommand, id).Msg("unacknowledged command not requeued")
 		}
 	}
 }

@@ -37,7 +37,7 @@ func (c *wsConn) tryDefer(group []agentwire.Frame) bool {
 	if !c.mayDefer(group, size) {
 		return false
 	}
-	wait := c.ws.router.Defer(c.peer, domainFrames(group), c.ws.opts.CommitDelay)
+	wait := c.ws.Router.Defer(c.peer, domainFrames(group), c.ws.opts.CommitDelay)
 	if wait == nil {
 		return false
 	}
@@ -81,7 +81,7 @@ func (c *wsConn) flushDeferred() {
 	deferred := c.deferred
 	c.mu.Unlock()
 	if deferred.frames > 0 {
-		c.ws.router.Flush()
+		c.ws.Router.Flush()
 		<-deferred.answered
 	}
 }

@@ -27,7 +27,7 @@ type life struct {
 func (c *wsConn) heard() {
 	c.life.mu.Lock()
 	awaited := c.life.pinged
-	c.life.heardAt, c.life.pinged = c.ws.clock.Elapsed(), false
+	c.life.heardAt, c.life.pinged = c.ws.Clock.Elapsed(), false
 	c.life.mu.Unlock()
 	if awaited {
 		c.ws.feeds.reorder(c.peer.AgentNo)
@@ -46,7 +46,7 @@ func (c *wsConn) freshAt(at time.Duration) bool {
 
 // silent reports whether the session has left a ping unanswered or has missed its heartbeats.
 func (c *wsConn) silent() bool {
-	now := c.ws.clock.Elapsed()
+	now := c.ws.Clock.Elapsed()
 	c.life.mu.Lock()
 	defer c.life.mu.Unlock()
 	return c.life.pinged && now-c.life.pingedAt >= probeWait || now-c.life.heardAt > silentHeartbeats*c.ws.opts.Heartbeat
@@ -55,19 +55,19 @@ func (c *wsConn) silent() bool {
 // probe pings the session unless a ping is out, and reports whether its answer is still worth waiting for. The feed looks
 // again when the answer comes, and when the wait is over.
 func (c *wsConn) probe() (awaited bool) {
-	now := c.ws.clock.Elapsed()
+	now := c.ws.Clock.Elapsed()
 	c.life.mu.Lock()
 	defer c.life.mu.Unlock()
 	if !c.life.pinged {
 		c.life.pinged, c.life.pingedAt = true, now
 		c.session.Ping()
-		go loop.Track(c.ws.clock, "agent's pong", c.awaitPong)()
+		go loop.Track(c.ws.Clock, "agent's pong", c.awaitPong)()
 	}
 	return now-c.life.pingedAt < probeWait
 }
 
 func (c *wsConn) awaitPong() {
-	if loop.Sleep(c.session.Context(), c.ws.clock, probeWait) && c.silent() {
+	if loop.Sleep(c.session.Context(), c.ws.Clock, probeWait) && c.silent() {
 		c.ws.feeds.reorder(c.peer.AgentNo)
 	}
 }

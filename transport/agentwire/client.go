@@ -13,8 +13,8 @@ func AppendHello(dst []byte, h *Hello) []byte {
 	dst = rawjson.AppendString(append(dst, `,"ts":null,"type":"hello","payload":{"protocol_version":`...), h.ProtocolVersion)
 	dst = rawjson.AppendString(append(dst, `,"agent_version":`...), h.AgentVersion)
 	dst = rawjson.AppendString(append(dst, `,"framework":`...), h.Framework)
-	dst = appendStrings(append(dst, `,"engines":`...), h.Engines)
-	dst = appendStrings(append(dst, `,"schedulers":`...), h.Schedulers)
+	dst = AppendStrings(append(dst, `,"engines":`...), h.Engines)
+	dst = AppendStrings(append(dst, `,"schedulers":`...), h.Schedulers)
 	dst = append(dst, `,"capabilities":{`...)
 	first := true
 	for adapter, tokens := range h.Capabilities {
@@ -22,7 +22,7 @@ func AppendHello(dst []byte, h *Hello) []byte {
 			dst = append(dst, ',')
 		}
 		first = false
-		dst = appendStrings(append(rawjson.AppendString(dst, adapter), ':'), tokens)
+		dst = AppendStrings(append(rawjson.AppendString(dst, adapter), ':'), tokens)
 	}
 	dst = append(dst, `},"host":`...)
 	switch {
@@ -45,11 +45,12 @@ func AppendHello(dst []byte, h *Hello) []byte {
 	if h.WorkerStartedAt != nil {
 		dst = append(rawjson.AppendTime(append(dst, `,"worker_started_at":"`...), *h.WorkerStartedAt), '"')
 	}
-	dst = appendStrings(append(dst, `,"runtime_features":`...), h.RuntimeFeatures)
+	dst = AppendStrings(append(dst, `,"runtime_features":`...), h.RuntimeFeatures)
 	return append(dst, `}}`...)
 }
 
-func appendStrings(dst []byte, list []string) []byte {
+// AppendStrings appends a JSON array of strings.
+func AppendStrings(dst []byte, list []string) []byte {
 	dst = append(dst, '[')
 	for i, s := range list {
 		if i > 0 {

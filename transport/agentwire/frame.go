@@ -41,19 +41,16 @@ const (
 	TypeError         Type = "error"
 )
 
-// Types lists every known type, for tables that must cover them.
-func Types() []Type {
-	return []Type{TypeHello, TypeHelloAck, TypeEventBatch, TypeEventBatchAck, TypeHeartbeat, TypeAgentStatus, TypeCommand,
-		TypeCommandAck, TypeCommandResult, TypeRegistryDelta, TypeError}
-}
+// types lists every known type, the most frequent first.
+var types = [...]Type{TypeEventBatch, TypeHeartbeat, TypeAgentStatus, TypeCommandAck, TypeCommandResult,
+	TypeCommand, TypeEventBatchAck, TypeRegistryDelta, TypeError, TypeHello, TypeHelloAck}
 
 // Signed reports whether frames of the type carry a signature.
 func (t Type) Signed() bool { return t != TypeHello && t != TypeHelloAck }
 
 // typeOf returns the constant for a type text, without allocating, or "" for an unknown one.
 func typeOf(v rawjson.Value) Type {
-	for _, t := range [...]Type{TypeEventBatch, TypeHeartbeat, TypeAgentStatus, TypeCommandAck, TypeCommandResult,
-		TypeCommand, TypeEventBatchAck, TypeRegistryDelta, TypeError, TypeHello, TypeHelloAck} {
+	for _, t := range &types {
 		if v.StrEqual(string(t)) {
 			return t
 		}

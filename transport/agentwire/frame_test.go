@@ -90,7 +90,7 @@ func TestParseFrameClasses(t *testing.T) {
 }
 
 func TestEveryTypeParses(t *testing.T) {
-	for _, typ := range Types() {
+	for _, typ := range types {
 		f := mustParse(t, []byte(`{"v":2,"type":"`+string(typ)+`","payload":{"a":1}}`))
 		if f.Type != typ || f.Unsigned() == typ.Signed() {
 			t.Errorf("%s: parsed as %s, unsigned %v", typ, f.Type, f.Unsigned())

@@ -88,7 +88,7 @@ func (c *conn) decode(data []byte) (*frame.Frame, *frame.Violation) {
 }
 
 func (c *conn) to(answers string) envelope {
-	return envelope{id: peeked{answers, c.client}, generation: uint64(c.link.Generation)}
+	return envelope{answers: answers, client: c.client, generation: uint64(c.link.Generation)}
 }
 
 // dispatch gives the payload to its service and returns the answer, nil for none.

@@ -16,7 +16,8 @@ import (
 
 // envelope is what an outgoing envelope says beside its payload.
 type envelope struct {
-	id         peeked // the envelope that is answered, if any, and the client
+	answers    string // the ID of another; empty for none, or when it is not known
+	client     string // empty when it is not known
 	generation uint64 // 0 before the registration
 }
 
@@ -27,8 +28,8 @@ func (v *Server) encode(to envelope, payload proto.Message) ([]byte, error) {
 		return nil, err
 	}
 	e := &pb.Envelope{EnvelopeId: id.String(), Version: &pb.ProtocolVersion{Major: archive.Major, Minor: archive.Minor},
-		SentAt: timestamppb.New(v.svc.Clock.Now()), ClientId: to.id.client, ConnectionGeneration: to.generation,
-		CorrelationId: to.id.envelope}
+		SentAt: timestamppb.New(v.svc.Clock.Now()), ClientId: to.client, ConnectionGeneration: to.generation,
+		CorrelationId: to.answers}
 	e.ProtoReflect().Set(fieldOf(payload), protoreflect.ValueOfMessage(payload.ProtoReflect()))
 	return frame.Marshal(e)
 }

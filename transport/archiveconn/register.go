@@ -50,7 +50,7 @@ func (v *Server) register(ctx context.Context, s *session.Session, place *pendin
 	f, violation := frame.Decode(data, frame.Options{From: frame.FromClient})
 	if violation != nil {
 		v.svc.Metrics.violation(violation.Check)
-		e := envelope{id: peeked{violation.EnvelopeID, violation.ClientID}}
+		e := envelope{answers: violation.EnvelopeID, client: violation.ClientID}
 		clear(data)
 		return nil, v.reject(s, e, &registry.Refusal{Detail: valid.Detail(violation.Code, violation.Error())})
 	}
@@ -59,7 +59,7 @@ func (v *Server) register(ctx context.Context, s *session.Session, place *pendin
 	req := e.GetRegisterRequest()
 	token := frame.TakeToken(req)
 	v.svc.Metrics.received(e)
-	answer := envelope{id: peeked{e.EnvelopeId, e.ClientId}}
+	answer := envelope{answers: e.EnvelopeId, client: e.ClientId}
 	if e.ConnectionGeneration != 0 {
 		clear(token)
 		v.svc.Metrics.violation(8)
@@ -85,7 +85,7 @@ func (v *Server) registered(s *session.Session, e *pb.Envelope, reg *registry.Re
 	s.SetPrincipal(c.client)
 	v.svc.Refused.Admitted(link.Daemon.ID, s.Peer())
 	s.SetLimits(c.maxFrame, int(link.Limits.MaxOutboundEnvelopes), int(link.Limits.MaxOutboundBytes))
-	answer := envelope{id: peeked{e.EnvelopeId, c.client}, generation: uint64(link.Generation)}
+	answer := envelope{answers: e.EnvelopeId, client: c.client, generation: uint64(link.Generation)}
 	if err := v.send(s, answer, reg.Response); err != nil {
 		return nil, err
 	}
@@ -127,8 +127,8 @@ func (v *Server) reject(s *session.Session, to envelope, f *registry.Refusal) er
 	if f.Err != nil {
 		v.svc.Log.Error().Err(f.Err).Str("peer", s.Peer()).Msg("a daemon could not be registered")
 	}
-	v.noteRefusal(to.id.client, s.Peer(), f.Detail)
-	if to.id.client != "" {
+	v.noteRefusal(to.client, s.Peer(), f.Detail)
+	if to.client != "" {
 		if err := v.send(s, to, f.Rejected()); err != nil {
 			return err
 		}
@@ -144,6 +144,3 @@ func (v *Server) reject(s *session.Session, to envelope, f *registry.Refusal) er
 	}
 	return e
 }
-
-// peeked are the two IDs that an answer needs; one that is not known is empty.
-type peeked struct{ envelope, client string }

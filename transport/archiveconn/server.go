@@ -10,7 +10,9 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/backups"
 	"signalbox/appliance/archive/control/command"
+	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
@@ -45,12 +47,6 @@ type Registry interface {
 	Liveness() registry.Liveness
 }
 
-// Commands is what is sent; *command.Queue is one.
-type Commands interface {
-	Connect(link archive.Link, wake func()) *command.Sending
-	Acked(ctx context.Context, link archive.Link, ack *pb.CommandAck) error
-}
-
 // Jobs takes what daemons tell of jobs. A nil acknowledgement is none.
 type Jobs interface {
 	Event(ctx context.Context, link archive.Link, event *pb.JobEvent) (*pb.JobEventAck, error)
@@ -69,27 +65,12 @@ type Inventory interface {
 	OnDetach(link archive.Link)
 }
 
-// Copies takes what daemons tell of their copies.
-type Copies interface {
-	Reports(ctx context.Context, link archive.Link, reports *pb.CopyReports) (*pb.CopyReportsAck, error)
-}
-
-// Backups makes calls about backups.
-type Backups interface {
-	// Connect is told how to reach a daemon until the function that it returns is called.
-	Connect(link archive.Link, send func(*pb.BackupRequest) error) (disconnect func())
-	Respond(link archive.Link, response *pb.BackupResponse)
-}
-
 // Routes takes what daemons tell of routes. A nil acknowledgement is none.
 type Routes interface {
 	Update(ctx context.Context, link archive.Link, update *pb.RouteUpdate) (*pb.RouteUpdateAck, error)
 }
 
-var (
-	_ Registry = (*registry.Registry)(nil)
-	_ Commands = (*command.Queue)(nil)
-)
+var _ Registry = (*registry.Registry)(nil)
 
 // Services are what the endpoint is wired to. All fields are required but Metrics and Refused.
 //
@@ -98,12 +79,12 @@ var (
 // closes the connection.
 type Services struct {
 	Registry  Registry
-	Commands  Commands
+	Commands  *command.Queue
 	Jobs      Jobs
 	Inventory Inventory
 	Routes    Routes
-	Copies    Copies
-	Backups   Backups
+	Copies    *copies.Service
+	Backups   *backups.Service
 	Hub       *wake.Hub
 	Clock     clock.Clock
 	Log       zerolog.Logger

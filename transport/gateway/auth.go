@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/access/account"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/identity"
@@ -25,23 +26,9 @@ const (
 	oldestRevision = 1
 )
 
-// contract is a range of revisions.
-type contract struct {
-	Speaks  int `json:"speaks"`
-	Accepts int `json:"accepts"`
-}
-
-type serverInfo struct {
-	Version   *string             `json:"version"`
-	Contracts map[string]contract `json:"contracts"`
-}
-
-func (s *Server) info() serverInfo {
-	out := serverInfo{Contracts: map[string]contract{"gateway-api": {revision, oldestRevision}}}
-	if s.opts.Version != "" {
-		out.Version = &s.opts.Version
-	}
-	return out
+func (s *Server) info() roomhttp.ServerInfo {
+	return roomhttp.ServerInfo{Version: optional.Of(s.opts.Version),
+		Contracts: map[string]roomhttp.Contract{"gateway-api": {Speaks: revision, Accepts: oldestRevision}}}
 }
 
 // user is a person as others see it.
@@ -62,7 +49,7 @@ func userOf(p room.Person) user {
 // signedIn is a person as it sees itself.
 type signedIn struct {
 	user
-	Server serverInfo `json:"server"`
+	Server roomhttp.ServerInfo `json:"server"`
 }
 
 // login signs a person in (rooms I).

@@ -26,41 +26,11 @@ import (
 
 // Timing and size of an event stream (rooms I).
 const (
-	pingEvery = 20 * time.Second
-	eventPage = 100 // items read at once
-	maxAfter  = 64 << 10
+	pingEvery  = 20 * time.Second
+	eventPage  = 100 // items read at once
+	maxAfter   = 64 << 10
+	maxStreams = 1000 // of all people
 )
-
-// streams counts event streams: each holds a goroutine and a place in the hub for every room.
-type streams struct {
-	mu         sync.Mutex
-	all, each  int
-	open       int
-	openPerson map[int64]int
-}
-
-func newStreams(all, each int) *streams {
-	return &streams{all: all, each: each, openPerson: map[int64]int{}}
-}
-
-// take admits one more stream of the person; done gives its place back.
-func (t *streams) take(personNo int64) (done func(), err error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.open >= t.all || t.openPerson[personNo] >= t.each {
-		return nil, &fault.Error{Code: fault.RateLimited, Msg: "too many event streams are open", Retry: pingEvery}
-	}
-	t.open++
-	t.openPerson[personNo]++
-	return func() {
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		t.open--
-		if t.openPerson[personNo]--; t.openPerson[personNo] == 0 {
-			delete(t.openPerson, personNo)
-		}
-	}, nil
-}
 
 // parseAfter reads room:seq,… of the query, and the position that a browser that came back by itself states in
 // Last-Event-ID: that of the last message alone, so that the other rooms go on from the query.
@@ -108,9 +78,9 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request, p room.Person) e
 	if err != nil {
 		return err
 	}
-	leave, err := s.streams.take(p.No)
-	if err != nil {
-		return err
+	leave, ok := s.streams.Take(p.No, 1)
+	if !ok {
+		return &fault.Error{Code: fault.RateLimited, Msg: "too many event streams are open", Retry: pingEvery}
 	}
 	defer leave()
 	ctx, cancel := transport.Parked(r.Context())

@@ -1,8 +1,6 @@
 package gateway
 
 import (
-	"errors"
-	"math"
 	"net/http"
 	"strconv"
 	"strings"
@@ -51,8 +49,8 @@ type Options struct {
 	BehindProxy bool
 	Clock       clock.Clock // nil is the system's
 	Log         zerolog.Logger
-	// Streams is how many event streams there may be, StreamsEach how many of one person; 0 is 1,000 and 16.
-	Streams, StreamsEach int
+	// StreamsEach is how many event streams one person may have; 0 is 16.
+	StreamsEach int
 }
 
 // Server serves the routes.
@@ -60,16 +58,13 @@ type Server struct {
 	svc     Services
 	opts    Options
 	origins *http.CrossOriginProtection
-	streams *streams
+	streams *transport.Quota // of event streams: each holds a goroutine and a place in the hub for every room
 }
 
 // New returns a Server.
 func New(s Services, o Options) (*Server, error) {
 	if o.Clock == nil {
 		o.Clock = clock.System()
-	}
-	if o.Streams <= 0 {
-		o.Streams = 1000
 	}
 	if o.StreamsEach <= 0 {
 		o.StreamsEach = 16
@@ -80,7 +75,7 @@ func New(s Services, o Options) (*Server, error) {
 			return nil, err
 		}
 	}
-	return &Server{svc: s, opts: o, origins: origins, streams: newStreams(o.Streams, o.StreamsEach)}, nil
+	return &Server{svc: s, opts: o, origins: origins, streams: transport.NewQuota(maxStreams, int64(o.StreamsEach))}, nil
 }
 
 // Routes registers the routes.
@@ -137,7 +132,7 @@ type handler func(w http.ResponseWriter, r *http.Request, p room.Person) error
 // public passes everybody on.
 func (s *Server) public(h func(w http.ResponseWriter, r *http.Request) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		r = withOrigin(r.WithContext(s.opts.Proxy.WithUser(r.Context(), r)))
+		r = roomhttp.WithOrigin(r.WithContext(s.opts.Proxy.WithUser(r.Context(), r)))
 		err := s.sameOrigin(r)
 		if err == nil {
 			err = h(w, r)
@@ -195,26 +190,10 @@ func (s *Server) sameOrigin(r *http.Request) error {
 	return nil
 }
 
-// withOrigin notes where the request came from, for the audit log.
-func withOrigin(r *http.Request) *http.Request {
-	return r.WithContext(room.WithOrigin(r.Context(), room.Origin{SourceIP: clientAddr(r), UserAgent: r.UserAgent()}))
-}
-
-// clientAddr is the client's address, "" when it could not be determined.
-func clientAddr(r *http.Request) string {
-	if addr := transport.ClientAddr(r.Context()); addr.IsValid() {
-		return addr.String()
-	}
-	return ""
-}
-
 // fail answers with an error. What the server did wrong is logged with its cause, which the caller is not told.
 func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 	transport.LogFailure(s.opts.Log, r, err, r.Context().Err() != nil, "request of a person failed")
-	var e *fault.Error
-	if errors.As(err, &e) && e.Retry > 0 {
-		w.Header().Set("Retry-After", strconv.Itoa(int(math.Ceil(e.Retry.Seconds()))))
-	}
+	transport.SetRetryAfter(w, err)
 	roomhttp.WriteErrorJSON(w, r, err)
 }
 

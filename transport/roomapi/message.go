@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/timeline"
 	"signalbox/transport/roomhttp"
@@ -47,10 +48,7 @@ func (s *Server) message(w http.ResponseWriter, r *http.Request, a room.Agent) e
 	if err != nil {
 		return err
 	}
-	d := timeline.Draft{Actor: a.Actor(), RoomID: id, Body: content, TxnID: r.Header.Get(HeaderTxn)}
-	if in.ThreadID != nil {
-		d.ThreadID = *in.ThreadID
-	}
+	d := timeline.Draft{Actor: a.Actor(), RoomID: id, Body: content, ThreadID: optional.Value(in.ThreadID), TxnID: r.Header.Get(HeaderTxn)}
 	if err := readRun(r, &d); err != nil {
 		return err
 	}

@@ -25,7 +25,7 @@ func tell(a identity.Registered) registered {
 // registration lets holders of a registration or bootstrap key pass, and reads the body into in (rooms A.3).
 func (s *Server) registration(w http.ResponseWriter, r *http.Request, in any, do func(*http.Request,
 	identity.Registrant) (any, error)) {
-	r = withOrigin(r)
+	r = roomhttp.WithOrigin(r)
 	by, err := s.svc.Identity.AuthenticateRegistrant(r.Context(), r.Header.Get("Authorization"))
 	if err == nil {
 		err = roomhttp.Decode(r, in)
@@ -71,7 +71,7 @@ func (s *Server) registerKnownBulk(w http.ResponseWriter, r *http.Request) {
 
 // deleteAgent is the one route that tells an agent that is not there from another's (rooms A.4).
 func (s *Server) deleteAgent(w http.ResponseWriter, r *http.Request) {
-	r = withOrigin(r)
+	r = roomhttp.WithOrigin(r)
 	if err := s.removeAgent(r); err != nil {
 		s.fail(w, r, err)
 		return
@@ -84,7 +84,7 @@ func (s *Server) removeAgent(r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if other := samePath(r, a); other != nil {
+	if other := roomhttp.OwnPath(r, a); other != nil {
 		id, err := uuid.Parse(r.PathValue("agent_id"))
 		if err == nil {
 			_, err = s.svc.Identity.Agent(r.Context(), id)

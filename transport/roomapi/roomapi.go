@@ -5,10 +5,8 @@ import (
 	"encoding/json"
 	"net/http"
 
-	"github.com/google/uuid"
 	"github.com/rs/zerolog"
 
-	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/identity"
@@ -78,10 +76,10 @@ func (s *Server) agent(h handler) http.HandlerFunc {
 
 func (s *Server) provedBy(prove func(ctx context.Context, authorization string) (room.Agent, error), h handler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		r = withOrigin(r)
+		r = roomhttp.WithOrigin(r)
 		a, err := prove(r.Context(), r.Header.Get("Authorization"))
 		if err == nil {
-			err = samePath(r, a)
+			err = roomhttp.OwnPath(r, a)
 		}
 		if err == nil {
 			roomhttp.ProveAgentAfterBody(r, prove, a)
@@ -105,32 +103,10 @@ func (s *Server) whileKeyHolds(h handler) handler {
 	}
 }
 
-func samePath(r *http.Request, a room.Agent) error {
-	if id, err := uuid.Parse(r.PathValue("agent_id")); err != nil || id != a.ID {
-		return fault.New(fault.Forbidden, "agent_id: this key is another agent's")
-	}
-	return nil
-}
-
-// withOrigin notes where the request came from, for the audit log.
-func withOrigin(r *http.Request) *http.Request {
-	o := room.Origin{UserAgent: r.UserAgent()}
-	if addr := transport.ClientAddr(r.Context()); addr.IsValid() {
-		o.SourceIP = addr.String()
-	}
-	return r.WithContext(room.WithOrigin(r.Context(), o))
-}
-
 // fail answers with an error. What the server did wrong is logged with its cause, which the caller is not told.
 func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 	transport.LogFailure(s.opts.Log, r, err, r.Context().Err() != nil, "request of a room agent failed")
 	roomhttp.WriteError(w, r, err)
-}
-
-// contract is a range of protocol revisions.
-type contract struct {
-	Speaks  int `json:"speaks"`
-	Accepts int `json:"accepts"`
 }
 
 func (s *Server) version(w http.ResponseWriter, r *http.Request) {
@@ -138,12 +114,5 @@ func (s *Server) version(w http.ResponseWriter, r *http.Request) {
 		s.fail(w, r, err)
 		return
 	}
-	out := struct {
-		Version   *string             `json:"version"`
-		Contracts map[string]contract `json:"contracts"`
-	}{Contracts: map[string]contract{"agent-protocol": {connection.Speaks, connection.Accepts}}}
-	if s.opts.Version != "" {
-		out.Version = &s.opts.Version
-	}
-	_ = roomhttp.Answer(w, r, out)
+	_ = roomhttp.Answer(w, r, roomhttp.InfoForAgents(s.opts.Version))
 }

@@ -25,7 +25,7 @@ type call struct {
 
 // serveCall authenticates and answers. Who comes without a key learns nothing about the body.
 func (v *Server) serveCall(w http.ResponseWriter, r *http.Request, handle func(*call) (any, error)) {
-	a, err := v.agents.AuthenticateAgent(r.Context(), r.Header.Get("Authorization"))
+	a, err := v.svc.Agents.AuthenticateAgent(r.Context(), r.Header.Get("Authorization"))
 	var out any
 	if err == nil {
 		out, err = handle(&call{r, a})
@@ -81,7 +81,7 @@ func (v *Server) beat(c *call) (any, error) {
 	if err := c.read(&b); err != nil {
 		return nil, err
 	}
-	rooms, cursor, err := v.registry.Beat(c.agent.No, b.ConnectionID, b.Cursor, b.Generation)
+	rooms, cursor, err := v.svc.Registry.Beat(c.agent.No, b.ConnectionID, b.Cursor, b.Generation)
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +117,7 @@ func (v *Server) subscribe(c *call) (any, error) {
 		return nil, err
 	}
 	var rooms roomIDs
-	s, err := v.registry.Subscribe(c.Context(), c.agent.No, b.ConnectionID, b.Generation, rooms.add(b.RoomID), b.Takeover)
+	s, err := v.svc.Registry.Subscribe(c.Context(), c.agent.No, b.ConnectionID, b.Generation, rooms.add(b.RoomID), b.Takeover)
 	if err != nil {
 		return nil, rooms.respell(err)
 	}
@@ -135,7 +135,7 @@ func (v *Server) unsubscribe(c *call) (any, error) {
 		return nil, err
 	}
 	var named roomIDs
-	rooms, err := v.registry.Unsubscribe(c.agent.No, b.ConnectionID, b.Generation, named.add(b.RoomID))
+	rooms, err := v.svc.Registry.Unsubscribe(c.agent.No, b.ConnectionID, b.Generation, named.add(b.RoomID))
 	if err != nil {
 		return nil, err
 	}
@@ -186,7 +186,7 @@ func (v *Server) place(c *call) (any, error) {
 	for session, id := range b.Placements {
 		placements[session] = rooms.add(id)
 	}
-	p, err := v.registry.Place(c.agent.No, b.ConnectionID, b.Generation, placements)
+	p, err := v.svc.Registry.Place(c.agent.No, b.ConnectionID, b.Generation, placements)
 	if err != nil {
 		return nil, rooms.respell(err)
 	}
@@ -230,7 +230,7 @@ func (v *Server) closeConnection(c *call) (any, error) {
 	return struct {
 		OK     bool `json:"ok"`
 		Closed bool `json:"closed"`
-	}{true, v.registry.CloseConnection(c.agent.No, b.ConnectionID, reason)}, nil
+	}{true, v.svc.Registry.CloseConnection(c.agent.No, b.ConnectionID, reason)}, nil
 }
 
 // renewLease keeps a role lease fresh for holders that renew over HTTP (rooms H.6, H.8).
@@ -245,5 +245,5 @@ func (v *Server) renewLease(c *call) (any, error) {
 	return struct {
 		OK   bool `json:"ok"`
 		Held bool `json:"held"`
-	}{true, v.registry.RenewLease(c.agent.No, id)}, nil
+	}{true, v.svc.Registry.RenewLease(c.agent.No, id)}, nil
 }

@@ -33,7 +33,7 @@ func (v *Server) serveEvents(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if err := v.streamEvents(w, r); err != nil {
-		v.metrics.refused(connection.SSE, roomhttp.Status(err))
+		v.svc.Metrics.refused(connection.SSE, roomhttp.Status(err))
 		if !isRefusal(err) {
 			v.logFailure(err, "a stream of a room agent did not open")
 		}
@@ -44,7 +44,7 @@ func (v *Server) serveEvents(w http.ResponseWriter, r *http.Request) {
 func (v *Server) streamEvents(w http.ResponseWriter, r *http.Request) error {
 	c := callerOf(r)
 	if v.opts.RemoveSSE {
-		if _, err := v.agents.AuthenticateAgent(r.Context(), c.authorization); err != nil {
+		if _, err := v.svc.Agents.AuthenticateAgent(r.Context(), c.authorization); err != nil {
 			return err
 		}
 		return &room.Refused{Class: fault.Gone, Code: codeRemoved,
@@ -61,7 +61,7 @@ func (v *Server) streamEvents(w http.ResponseWriter, r *http.Request) error {
 	c.lastEventID = r.Header.Get("Last-Event-ID")
 	out := transport.NewStream(w, transport.StreamOptions{Piece: session.WritePiece, Keep: 4 * pageBytes})
 	s := &eventStream{srv: v, out: out, wake: make(chan struct{}, 1)}
-	p, first, err := v.attach(ctx, c, connection.SSE, streamFrames{}, s.hint)
+	p, first, err := v.attach(ctx, c, connection.SSE, streamFrames, s.hint)
 	if err != nil {
 		if ctx.Err() != nil && r.Context().Err() == nil {
 			return errDraining
@@ -71,10 +71,10 @@ func (v *Server) streamEvents(w http.ResponseWriter, r *http.Request) error {
 	defer p.close()
 	// A kernel that holds megabytes wakes a writer so seldom that a slow line runs into the write timeout.
 	session.BoundUnsent(transport.Conn(ctx))
-	v.metrics.opened(connection.SSE)
+	v.svc.Metrics.opened(connection.SSE)
 	s.pump = p
 	why := session.Panic
-	defer func() { v.metrics.closed(connection.SSE, why) }()
+	defer func() { v.svc.Metrics.closed(connection.SSE, why) }()
 	w.Header().Set("Connection", "keep-alive")
 	if why = s.run(ctx, first); why == session.Draining && out.Err() == nil {
 		p.arrived()
@@ -98,7 +98,7 @@ func (s *eventStream) hint() { wake.Hint(s.wake) }
 // connection stays, detached. It returns what the stream ended for, by the names of sessions.
 func (s *eventStream) run(ctx context.Context, first *page) session.Reason {
 	s.out.Begin("text/event-stream", "no-cache")
-	timer := s.srv.clock.NewTimer(keepaliveAfter)
+	timer := s.srv.svc.Clock.NewTimer(keepaliveAfter)
 	defer timer.Stop()
 	if !s.write(first) {
 		return s.broken(ctx)
@@ -143,18 +143,18 @@ func (s *eventStream) broken(ctx context.Context) session.Reason {
 
 // wait returns when there may be something to write. It returns false when the stream is over.
 func (s *eventStream) wait(ctx context.Context, timer clock.Timer, lapse time.Duration) bool {
-	now := s.srv.clock.Now()
+	now := s.srv.svc.Clock.Now()
 	if lapse <= 0 {
 		lapse = keepaliveAfter
 	}
-	timer.ResetAt(now.Add(min(s.wrote+keepaliveAfter-s.srv.clock.Elapsed(), lapse)))
+	timer.ResetAt(now.Add(min(s.wrote+keepaliveAfter-s.srv.svc.Clock.Elapsed(), lapse)))
 	select {
 	case <-ctx.Done():
 		return false
 	case <-s.wake:
 	case <-timer.C():
 	}
-	if s.srv.clock.Elapsed()-s.wrote >= keepaliveAfter {
+	if s.srv.svc.Clock.Elapsed()-s.wrote >= keepaliveAfter {
 		s.out.Add(keepalive)
 		return s.flush()
 	}
@@ -172,6 +172,6 @@ func (s *eventStream) write(w *page) bool {
 
 func (s *eventStream) flush() bool {
 	err := s.out.Flush()
-	s.wrote = s.srv.clock.Elapsed()
+	s.wrote = s.srv.svc.Clock.Elapsed()
 	return err == nil
 }

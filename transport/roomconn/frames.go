@@ -2,11 +2,13 @@ package roomconn
 
 import (
 	"encoding/json"
+	"fmt"
 
 	"github.com/google/uuid"
 
 	"signalbox/appliance/room/feed"
 	"signalbox/transport"
+	"signalbox/transport/roomhttp"
 )
 
 // The control frames (rooms D.1).
@@ -22,17 +24,6 @@ const (
 // pingFrame is every ping there is (rooms C.3).
 var pingFrame = []byte(`{"event":"ping","data":{}}`)
 
-// contract is the range of revisions the server serves (rooms B.4).
-type contract struct {
-	Speaks  int `json:"speaks"`
-	Accepts int `json:"accepts"`
-}
-
-type serverInfo struct {
-	Version   *string             `json:"version"`
-	Contracts map[string]contract `json:"contracts"`
-}
-
 // clientInfo echoes what the client declared.
 type clientInfo struct {
 	Speaks   *int    `json:"speaks"`
@@ -43,19 +34,19 @@ type clientInfo struct {
 
 // stateData is the first frame of every stream (rooms D.2).
 type stateData struct {
-	ConnectionID string          `json:"connection_id"`
-	AgentID      uuid.UUID       `json:"agent_id"`
-	Generation   int64           `json:"generation"`
-	Scope        string          `json:"scope"`
-	Filter       string          `json:"filter"`
-	SpawnCapable bool            `json:"spawn_capable"`
-	Rooms        []uuid.UUID     `json:"rooms"`
-	Cursor       int64           `json:"cursor"`
-	Position     position        `json:"position"`
-	Protocol     int             `json:"protocol"`
-	Heartbeat    json.RawMessage `json:"heartbeat_interval_seconds"`
-	Server       serverInfo      `json:"server"`
-	Client       clientInfo      `json:"client"`
+	ConnectionID string              `json:"connection_id"`
+	AgentID      uuid.UUID           `json:"agent_id"`
+	Generation   int64               `json:"generation"`
+	Scope        string              `json:"scope"`
+	Filter       string              `json:"filter"`
+	SpawnCapable bool                `json:"spawn_capable"`
+	Rooms        []uuid.UUID         `json:"rooms"`
+	Cursor       int64               `json:"cursor"`
+	Position     position            `json:"position"`
+	Protocol     int                 `json:"protocol"`
+	Heartbeat    json.RawMessage     `json:"heartbeat_interval_seconds"`
+	Server       roomhttp.ServerInfo `json:"server"`
+	Client       clientInfo          `json:"client"`
 }
 
 // gapData says that events are missing (rooms D.3, E.5).
@@ -111,52 +102,27 @@ func someRooms(ids []uuid.UUID) []uuid.UUID {
 }
 
 // encoder writes frames in the form of one transport.
-type encoder interface {
-	// control is a frame without a number.
-	control(name string, data any) ([]byte, error)
+type encoder struct {
+	controlForm string // for the name and the JSON of a frame without a number
 	// event appends a domain event.
-	event(dst []byte, e feed.Event, m *feed.Missed) []byte
+	event func(e feed.Event, dst []byte, m *feed.Missed) []byte
 }
 
-// socketFrames encodes frames for the WebSocket: one JSON object each (rooms D.1).
-type socketFrames struct{}
+var (
+	// socketFrames encodes frames for the WebSocket: one JSON object each (rooms D.1).
+	socketFrames = encoder{`{"event":"%s","data":%s}`, func(e feed.Event, dst []byte, m *feed.Missed) []byte { return e.AppendFrame(dst, m) }}
+	// streamFrames are Server-Sent Events with bare line feeds (rooms G.1). JSON keeps line ends inside of strings escaped, so
+	// the data is one line.
+	streamFrames = encoder{"event: %s\ndata: %s\n\n", func(e feed.Event, dst []byte, m *feed.Missed) []byte { return e.AppendSSE(dst, m) }}
+)
 
-func (socketFrames) control(name string, data any) ([]byte, error) {
+// control is a frame without a number.
+func (e encoder) control(name string, data any) ([]byte, error) {
 	body, err := transport.EncodeJSON(data)
 	if err != nil {
 		return nil, err
 	}
-	dst := make([]byte, 0, len(body)+len(name)+24)
-	dst = append(dst, `{"event":"`...)
-	dst = append(dst, name...)
-	dst = append(dst, `","data":`...)
-	dst = append(dst, body...)
-	return append(dst, '}'), nil
-}
-
-func (socketFrames) event(dst []byte, e feed.Event, m *feed.Missed) []byte {
-	return e.AppendFrame(dst, m)
-}
-
-// streamFrames are Server-Sent Events with bare line feeds (rooms G.1). JSON keeps line ends inside of strings escaped, so
-// the data is one line.
-type streamFrames struct{}
-
-func (streamFrames) control(name string, data any) ([]byte, error) {
-	body, err := transport.EncodeJSON(data)
-	if err != nil {
-		return nil, err
-	}
-	dst := make([]byte, 0, len(body)+len(name)+18)
-	dst = append(dst, "event: "...)
-	dst = append(dst, name...)
-	dst = append(dst, "\ndata: "...)
-	dst = append(dst, body...)
-	return append(dst, "\n\n"...), nil
-}
-
-func (streamFrames) event(dst []byte, e feed.Event, m *feed.Missed) []byte {
-	return e.AppendSSE(dst, m)
+	return fmt.Appendf(nil, e.controlForm, name, body), nil
 }
 
 // keepalive is written on a stream that has been silent for a while (rooms G.1).

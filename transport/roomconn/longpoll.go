@@ -34,7 +34,7 @@ func (v *Server) longPoll(w http.ResponseWriter, r *http.Request, c caller) erro
 	if err != nil {
 		return err
 	}
-	held, err := v.agents.HoldAgentKey(r.Context(), a.No, c.authorization)
+	held, err := v.svc.Agents.HoldAgentKey(r.Context(), a.No, c.authorization)
 	if err != nil {
 		return err
 	}
@@ -47,7 +47,7 @@ func (v *Server) answerPoll(w http.ResponseWriter, r *http.Request, a room.Agent
 	ctx, cancel := transport.Parked(r.Context())
 	defer cancel()
 	woken := make(chan struct{}, 1)
-	reader := v.feed.NewReader(a.No, func() { wake.Hint(woken) })
+	reader := v.svc.Feed.NewReader(a.No, func() { wake.Hint(woken) })
 	defer reader.Close()
 	frames, err := v.poll(ctx, a, reader, woken, q)
 	if err != nil {
@@ -102,9 +102,9 @@ func (v *Server) poll(ctx context.Context, a room.Agent, reader *feed.Reader, wo
 	}
 	var frames []json.RawMessage
 	add := func(g *feed.Gap) error {
-		frame, err := socketFrames{}.control(frameGap, gapOf(g))
+		frame, err := socketFrames.control(frameGap, gapOf(g))
 		frames = append(frames, frame)
-		v.metrics.Gap(g.Reset)
+		v.svc.Metrics.Gap(g.Reset)
 		return err
 	}
 	for i := range o.Gaps {
@@ -112,7 +112,7 @@ func (v *Server) poll(ctx context.Context, a room.Agent, reader *feed.Reader, wo
 			return nil, err
 		}
 	}
-	timer := v.clock.NewTimer(q.timeout)
+	timer := v.svc.Clock.NewTimer(q.timeout)
 	defer timer.Stop()
 	for cursor := o.Cursor; ; {
 		read, err := reader.Next(ctx, cursor, readBatch)
@@ -129,10 +129,10 @@ func (v *Server) poll(ctx context.Context, a room.Agent, reader *feed.Reader, wo
 			e := &read.Events[i]
 			cursor = e.Sequence
 			if e.IsMention() {
-				v.registry.Handled(a.No, e.Sequence)
+				v.svc.Registry.Handled(a.No, e.Sequence)
 			}
 			if q.filter == connection.FilterAll || e.Notifiable() {
-				frames = append(frames, socketFrames{}.event(nil, eventFor(q.declared, e), nil))
+				frames = append(frames, socketFrames.event(eventFor(q.declared, e), nil, nil))
 			}
 		}
 		if len(frames) > 0 {

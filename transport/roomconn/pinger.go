@@ -20,14 +20,14 @@ func (v *Server) firstPing(now time.Duration) time.Duration {
 
 // startPings has the session's alarm send the pings (rooms C.3) and watch for a lapse.
 func (k *socket) startPings() {
-	now := k.srv.clock.Elapsed()
+	now := k.srv.svc.Clock.Elapsed()
 	k.nextPing = k.srv.firstPing(now)
 	k.session.SetAlarm(k.nextPing-now, k.ring)
 }
 
 // ring does what is due, and returns the wait until the next ping or the lapse.
 func (k *socket) ring() time.Duration {
-	now := k.srv.clock.Elapsed()
+	now := k.srv.svc.Clock.Elapsed()
 	if late := now - k.nextPing; late >= 0 {
 		k.nextPing += late.Truncate(connection.BeatEvery) + connection.BeatEvery // a server that stood still owes one ping, not a volley
 		_ = k.session.Send(pingFrame)                                            // it goes before the pages that wait; a session that ends takes none
@@ -41,4 +41,4 @@ func (k *socket) ring() time.Duration {
 }
 
 // lapsesIn notes when the connection would lapse without another beat.
-func (k *socket) lapsesIn(wait time.Duration) { k.lapse.Store(int64(k.srv.clock.Elapsed() + wait)) }
+func (k *socket) lapsesIn(wait time.Duration) { k.lapse.Store(int64(k.srv.svc.Clock.Elapsed() + wait)) }

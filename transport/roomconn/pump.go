@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/feed"
+	"signalbox/transport/roomhttp"
 )
 
 const (
@@ -103,16 +104,12 @@ func (p *pump) open(ctx context.Context, start feed.Start, keep bool) (*page, er
 
 func (p *pump) state() stateData {
 	declared := p.info.Declared.Normal()
-	version := &p.srv.opts.Version
-	if *version == "" {
-		version = nil
-	}
 	return stateData{
 		ConnectionID: p.info.ConnectionID, AgentID: p.info.AgentID, Generation: p.stream.Generation(),
 		Scope: string(p.info.Scope), Filter: string(p.info.Filter), SpawnCapable: p.info.SpawnCapable,
 		Rooms: someRooms(p.info.Rooms), Cursor: p.cursor, Protocol: p.info.Protocol, Heartbeat: json.RawMessage(heartbeat),
 		Position: positionAt(p.cursor, p.stream.Covered()...),
-		Server:   serverInfo{version, map[string]contract{"agent-protocol": {connection.Speaks, connection.Accepts}}},
+		Server:   roomhttp.InfoForAgents(p.srv.opts.Version),
 		Client:   clientInfo{declared.Speaks, declared.Accepts, declared.Artifact, declared.Version},
 	}
 }
@@ -131,11 +128,11 @@ func (p *pump) gap(w *page, g *feed.Gap) error {
 	data := gapOf(g)
 	if g.Reset {
 		data.Rooms = someRooms(p.stream.Info().Rooms)
-		p.srv.registry.ResetBaselines(p.info.AgentNo)
+		p.srv.svc.Registry.ResetBaselines(p.info.AgentNo)
 	} else {
 		p.stream.Skipped(g.From+1, g.ResumedAt, connection.SkipGap)
 	}
-	p.srv.metrics.Gap(g.Reset)
+	p.srv.svc.Metrics.Gap(g.Reset)
 	return p.control(w, frameGap, data)
 }
 
@@ -259,14 +256,14 @@ func (p *pump) one(ctx context.Context, w *page, e *feed.Event) error {
 		}
 	}
 	from := len(w.buf)
-	w.buf = p.enc.event(slices.Grow(w.buf, e.Size()+128), eventFor(p.info.Declared, e), m)
+	w.buf = p.enc.event(eventFor(p.info.Declared, e), slices.Grow(w.buf, e.Size()+128), m)
 	w.add(w.buf[from:len(w.buf):len(w.buf)])
 	if e.IsMention() {
 		p.stream.Wrote(e.Sequence)
 	}
 	p.advance(e.Sequence)
 	p.stream.Delivered(e.Sequence, e.Sequence, 1)
-	p.srv.metrics.Delivered(p.info.Transport)
+	p.srv.svc.Metrics.Delivered(p.info.Transport)
 	return nil
 }
 
@@ -283,7 +280,7 @@ func (p *pump) missed(ctx context.Context, e *feed.Event) (*feed.Missed, error) 
 	if !ok {
 		return &feed.Missed{Reason: "unknown: the numbering was reset, or the room has just been left"}, nil
 	}
-	n, floor, err := p.srv.feed.CountMissed(ctx, p.info.AgentNo, e.Room.No, base, e.Sequence)
+	n, floor, err := p.srv.svc.Feed.CountMissed(ctx, p.info.AgentNo, e.Room.No, base, e.Sequence)
 	if err != nil {
 		return nil, err
 	}

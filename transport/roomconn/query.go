@@ -26,16 +26,8 @@ const (
 
 // opening is what a client asks for when it opens a stream (rooms B.1).
 type opening struct {
-	connectionID string
-	scope        connection.Scope
-	filter       connection.Filter
-	startHead    bool
-	startUnnamed bool // the head by default
-	after        int64
-	rooms        roomIDs
-	expected     *int64
-	spawnCapable bool
-	declared     connection.Declaration
+	connection.Request // without the agent and the transport
+	rooms              roomIDs
 }
 
 // parseOpening reads the query in the order of rooms B.2, checks 3 to 6. lastEventID wins over start_at, and that over
@@ -45,60 +37,50 @@ func parseOpening(rawQuery, lastEventID string) (opening, error) {
 	if err != nil {
 		return opening{}, fault.Wrap(fault.Invalid, err, "query: is not well formed")
 	}
-	o := opening{connectionID: q.Get("connection_id")}
+	o := opening{Request: connection.Request{ConnectionID: q.Get("connection_id")}}
 	switch {
-	case o.connectionID == "":
+	case o.ConnectionID == "":
 		return o, fault.Field("connection_id", "is required: a UUID that the client chooses and reuses on every reconnect")
-	case len(o.connectionID) > maxConnectionID || !utf8.ValidString(o.connectionID):
+	case len(o.ConnectionID) > maxConnectionID || !utf8.ValidString(o.ConnectionID):
 		return o, fault.Field("connection_id", "must be text of at most %d bytes", maxConnectionID)
 	}
-	if o.scope, err = parseScope(q); err != nil {
+	if o.Scope, err = parseChoice(q, "scope", connection.ScopeSingle, connection.ScopeAll); err != nil {
 		return o, err
 	}
-	if o.filter, err = parseFilter(q); err != nil {
+	if o.Filter, err = parseFilter(q); err != nil {
 		return o, err
 	}
-	if o.startHead, o.after, err = parseStart(q, lastEventID); err != nil {
+	if o.StartHead, o.After, err = parseStart(q, lastEventID); err != nil {
 		return o, err
 	}
-	o.startUnnamed = o.startHead && !q.Has("start_from") && !q.Has("start_at")
-	if o.expected, err = parseInteger(q, "expected_generation"); err != nil {
+	o.StartUnnamed = o.StartHead && !q.Has("start_from") && !q.Has("start_at")
+	if o.ExpectedGeneration, err = parseInteger(q, "expected_generation"); err != nil {
 		return o, err
 	}
-	if o.spawnCapable, err = parseBool(q, "spawn_capable"); err != nil {
+	if o.SpawnCapable, err = parseBool(q, "spawn_capable"); err != nil {
 		return o, err
 	}
-	if o.declared, err = parseDeclaration(q); err != nil {
+	if o.Declared, err = parseDeclaration(q); err != nil {
 		return o, err
 	}
 	o.rooms = parseRooms(q.Get("rooms"))
+	o.Rooms = o.rooms.ids
 	return o, nil
 }
 
-func parseScope(q url.Values) (connection.Scope, error) {
-	switch v := q.Get("scope"); v {
-	case "", "single":
-		if v == "" && q.Has("scope") {
-			break
-		}
-		return connection.ScopeSingle, nil
-	case "all":
-		return connection.ScopeAll, nil
+// parseChoice reads a parameter that has two values; the first is its default.
+func parseChoice[T ~string](q url.Values, name string, usual, other T) (T, error) {
+	if !q.Has(name) {
+		return usual, nil
 	}
-	return "", fault.Field("scope", "must be single or all, got %q", clipText(q.Get("scope")))
+	if v := T(q.Get(name)); v == usual || v == other {
+		return v, nil
+	}
+	return "", fault.Field(name, "must be %s or %s, got %q", usual, other, clipText(q.Get(name)))
 }
 
 func parseFilter(q url.Values) (connection.Filter, error) {
-	switch v := q.Get("filter"); v {
-	case "", "all":
-		if v == "" && q.Has("filter") {
-			break
-		}
-		return connection.FilterAll, nil
-	case "addressed":
-		return connection.FilterAddressed, nil
-	}
-	return "", fault.Field("filter", "must be all or addressed, got %q", clipText(q.Get("filter")))
+	return parseChoice(q, "filter", connection.FilterAll, connection.FilterAddressed)
 }
 
 func parseStart(q url.Values, lastEventID string) (head bool, after int64, err error) {
@@ -123,16 +105,8 @@ func parseStart(q url.Values, lastEventID string) (head bool, after int64, err e
 
 // parseNumber reads decimal digits, nothing else, up to 2^53-1.
 func parseNumber(v string) (int64, bool) {
-	if v == "" || len(v) > 32 {
-		return 0, false
-	}
-	for i := range len(v) {
-		if v[i] < '0' || v[i] > '9' {
-			return 0, false
-		}
-	}
-	n, err := strconv.ParseInt(v, 10, 64)
-	return n, err == nil && n <= maxNumber
+	n, err := strconv.ParseUint(v, 10, 64)
+	return int64(n), err == nil && n <= maxNumber && len(v) <= 32
 }
 
 // parseInteger reads an optional integer; nil when the parameter is absent.

@@ -20,19 +20,19 @@ func TestParseOpening(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if o.connectionID != "c" || o.scope != connection.ScopeAll || o.filter != connection.FilterAddressed || o.startHead || o.after != 12 ||
-		*o.expected != 7 || !o.spawnCapable || *o.declared.Speaks != 6 || o.declared.Accepts != nil || *o.declared.Artifact != "tool" {
+	if o.ConnectionID != "c" || o.Scope != connection.ScopeAll || o.Filter != connection.FilterAddressed || o.StartHead || o.After != 12 ||
+		*o.ExpectedGeneration != 7 || !o.SpawnCapable || *o.Declared.Speaks != 6 || o.Declared.Accepts != nil || *o.Declared.Artifact != "tool" {
 		t.Errorf("%+v", o)
 	}
 	if len(o.rooms.ids) != 2 || o.rooms.ids[0] != x || o.rooms.ids[1] != y {
 		t.Errorf("rooms %v", o.rooms.ids)
 	}
 	o, err = parseOpening("connection_id=c", "")
-	if err != nil || o.scope != connection.ScopeSingle || o.filter != connection.FilterAll || !o.startHead || o.expected != nil ||
-		o.spawnCapable || o.declared != (connection.Declaration{}) || o.rooms.ids != nil {
+	if err != nil || o.Scope != connection.ScopeSingle || o.Filter != connection.FilterAll || !o.StartHead || o.ExpectedGeneration != nil ||
+		o.SpawnCapable || o.Declared != (connection.Declaration{}) || o.rooms.ids != nil {
 		t.Errorf("defaults %+v, %v", o, err)
 	}
-	if o, err = parseOpening("connection_id=c&start_from=x", "5"); err != nil || o.startHead || o.after != 5 {
+	if o, err = parseOpening("connection_id=c&start_from=x", "5"); err != nil || o.StartHead || o.After != 5 {
 		t.Errorf("Last-Event-ID: %+v, %v", o, err)
 	}
 }
@@ -132,11 +132,11 @@ func FuzzParseOpening(f *testing.F) {
 			}
 			return
 		}
-		if o.connectionID == "" || len(o.connectionID) > maxConnectionID || o.after < 0 || o.after > maxNumber || o.startHead && o.after != 0 {
+		if o.ConnectionID == "" || len(o.ConnectionID) > maxConnectionID || o.After < 0 || o.After > maxNumber || o.StartHead && o.After != 0 {
 			t.Fatalf("%+v", o)
 		}
-		if last != "" && strconv.FormatInt(o.after, 10) != strings.TrimLeft(last, "0") && o.after != 0 {
-			t.Fatalf("Last-Event-ID %q became %d", last, o.after)
+		if last != "" && strconv.FormatInt(o.After, 10) != strings.TrimLeft(last, "0") && o.After != 0 {
+			t.Fatalf("Last-Event-ID %q became %d", last, o.After)
 		}
 		seen := map[uuid.UUID]bool{}
 		for _, id := range o.rooms.ids {

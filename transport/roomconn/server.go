@@ -58,17 +58,10 @@ type Options struct {
 
 // Server carries events to agents. Create it with New, add it to a mux with Routes.
 type Server struct {
-	refused  *refusal.Book
-	agents   Authenticator
-	registry *connection.Registry
-	feed     *feed.Feed
-	clients  Clients
-	clock    clock.Clock
-	log      zerolog.Logger
-	metrics  *Metrics
-	opts     Options
-	plane    *session.Plane
-	opened   atomic.Int64 // sockets so far
+	svc    Services
+	opts   Options
+	plane  *session.Plane
+	opened atomic.Int64 // sockets so far
 }
 
 const (
@@ -101,8 +94,7 @@ func New(group *session.Group, s Services, o Options) *Server {
 	if s.Metrics == nil {
 		s.Metrics = NewMetrics(nil)
 	}
-	v := &Server{agents: s.Agents, registry: s.Registry, feed: s.Feed, clients: s.Clients, clock: s.Clock, log: s.Log,
-		metrics: s.Metrics, refused: s.Refused, opts: o}
+	v := &Server{svc: s, opts: o}
 	v.plane = group.NewPlane(session.Options{
 		Kind:         "room",
 		Outgoing:     session.Text,
@@ -147,7 +139,7 @@ func callerOf(r *http.Request) caller {
 
 // authenticate is check 1 of rooms B.2.
 func (v *Server) authenticate(ctx context.Context, c caller) (room.Agent, error) {
-	a, err := v.agents.AuthenticateAgent(ctx, c.authorization)
+	a, err := v.svc.Agents.AuthenticateAgent(ctx, c.authorization)
 	if err != nil {
 		return a, err
 	}
@@ -177,17 +169,15 @@ func (v *Server) attach(ctx context.Context, c caller, t connection.Transport, e
 	if err != nil {
 		return nil, nil, err
 	}
-	stream, err := v.registry.Attach(ctx, connection.Request{AgentNo: a.No, AgentID: a.ID, AgentName: a.Name,
-		ConnectionID: o.connectionID, Transport: t, Scope: o.scope, Filter: o.filter, StartHead: o.startHead, After: o.after,
-		StartUnnamed: o.startUnnamed, SpawnCapable: o.spawnCapable, Rooms: o.rooms.ids,
-		ExpectedGeneration: o.expected, Declared: o.declared}, wake)
+	o.AgentNo, o.AgentID, o.AgentName, o.Transport = a.No, a.ID, a.Name, t
+	stream, err := v.svc.Registry.Attach(ctx, o.Request, wake)
 	if err != nil {
 		held.Release()
 		return nil, nil, o.rooms.respell(err)
 	}
-	p := &pump{srv: v, stream: stream, enc: enc, reader: v.feed.NewReader(a.No, wake), right: held,
+	p := &pump{srv: v, stream: stream, enc: enc, reader: v.svc.Feed.NewReader(a.No, wake), right: held,
 		unwatch: context.AfterFunc(held.Context(), wake), served: func() {}}
-	if artifact := o.declared.Artifact; artifact == nil || *artifact != room.RunnerArtifact {
+	if artifact := o.Declared.Artifact; artifact == nil || *artifact != room.RunnerArtifact {
 		p.served = v.serveClient(ctx, a)
 	}
 	first, err := p.open(ctx, feed.Start{Head: stream.StartsAtHead(), After: stream.Cursor()}, t == connection.SSE)
@@ -200,9 +190,9 @@ func (v *Server) attach(ctx context.Context, c caller, t connection.Transport, e
 
 // serveClient fails no request, because a full disk must not stop reading.
 func (v *Server) serveClient(ctx context.Context, a room.Agent) (done func()) {
-	done, err := v.clients.ServeClient(ctx, a.No)
+	done, err := v.svc.Clients.ServeClient(ctx, a.No)
 	if err != nil && ctx.Err() == nil {
-		v.log.Warn().Err(err).Str("agent", a.Name).Msg("cannot record that a client has replaced the agent's MCP host or runner")
+		v.svc.Log.Warn().Err(err).Str("agent", a.Name).Msg("cannot record that a client has replaced the agent's MCP host or runner")
 	}
 	return done
 }
@@ -212,9 +202,9 @@ func (v *Server) serveClient(ctx context.Context, a room.Agent) (done func()) {
 func (v *Server) hold(ctx context.Context, a room.Agent, c caller, t connection.Transport) (*right.Right, error) {
 	ctx = context.WithoutCancel(ctx)
 	if t == connection.WebSocket {
-		return v.agents.HoldAgent(ctx, a.No)
+		return v.svc.Agents.HoldAgent(ctx, a.No)
 	}
-	return v.agents.HoldAgentKey(ctx, a.No, c.authorization)
+	return v.svc.Agents.HoldAgentKey(ctx, a.No, c.authorization)
 }
 
 // failedOpen is a reading that did not begin after the attach did. It is ours, whatever the code says, unless the agent
@@ -237,5 +227,5 @@ func (v *Server) logFailure(err error, what string) {
 	if errors.Is(err, context.Canceled) {
 		return
 	}
-	v.log.Error().Err(err).Msg(what)
+	v.svc.Log.Error().Err(err).Msg(what)
 }

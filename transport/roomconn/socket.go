@@ -43,14 +43,14 @@ func (v *Server) Refuse(w http.ResponseWriter, r *http.Request, why error) {
 
 // openSocket is rooms B.2 from the handshake on.
 func (v *Server) openSocket(ctx context.Context, s *session.Session, c caller) (session.Handler, error) {
-	p, first, err := v.attach(ctx, c, connection.WebSocket, socketFrames{}, s.Wake)
+	p, first, err := v.attach(ctx, c, connection.WebSocket, socketFrames, s.Wake)
 	if fault.Is(err, fault.Unauthenticated) {
-		v.refused.Note(roomhttp.WrongKey(c.pathID, "websocket", s.Peer()))
+		v.svc.Refused.Note(roomhttp.WrongKey(c.pathID, "websocket", s.Peer()))
 	}
 	if err != nil {
 		return nil, v.refuseSocket(s, err)
 	}
-	v.refused.Admitted(p.info.AgentID, s.Peer())
+	v.svc.Refused.Admitted(p.info.AgentID, s.Peer())
 	k := &socket{srv: v, session: s, pump: p}
 	s.SetPrincipal(p.info.AgentID.String())
 	for _, frame := range first.frames {
@@ -60,7 +60,7 @@ func (v *Server) openSocket(ctx context.Context, s *session.Session, c caller) (
 		}
 	}
 	first.release()
-	v.metrics.opened(connection.WebSocket)
+	v.svc.Metrics.opened(connection.WebSocket)
 	k.lapsesIn(connection.LapseAfter)
 	k.startPings()
 	s.Pull(k)
@@ -70,7 +70,7 @@ func (v *Server) openSocket(ctx context.Context, s *session.Session, c caller) (
 // refuseSocket tells why, in a frame, and returns what the socket ends for (rooms B.3).
 func (v *Server) refuseSocket(s *session.Session, err error) error {
 	if fault.Is(err, fault.Unauthenticated) {
-		v.metrics.refused(connection.WebSocket, http.StatusUnauthorized)
+		v.svc.Metrics.refused(connection.WebSocket, http.StatusUnauthorized)
 		return &session.CloseError{Reason: session.Unauthenticated, Text: fault.Message(err)}
 	}
 	if !isRefusal(err) {
@@ -78,8 +78,8 @@ func (v *Server) refuseSocket(s *session.Session, err error) error {
 		return session.Fail(session.Internal, err)
 	}
 	status := roomhttp.Status(err)
-	v.metrics.refused(connection.WebSocket, status)
-	frame, encodeErr := socketFrames{}.control(frameRefused, refusedData{status, roomhttp.Detail(err)})
+	v.svc.Metrics.refused(connection.WebSocket, status)
+	frame, encodeErr := socketFrames.control(frameRefused, refusedData{status, roomhttp.Detail(err)})
 	if encodeErr != nil {
 		return session.Fail(session.Internal, encodeErr)
 	}
@@ -137,7 +137,7 @@ func (k *socket) Next(ctx context.Context, maxBytes int) ([][]byte, error) {
 // farewell is the end of a stream whose pong was refused (rooms C.5).
 func (k *socket) farewell(e *connection.End) ([][]byte, error) {
 	k.last = session.Fail(reasonOf(e.Code), nil)
-	frame, err := socketFrames{}.control(frameEvicted, evicted(e))
+	frame, err := socketFrames.control(frameEvicted, evicted(e))
 	if err != nil {
 		return nil, err
 	}
@@ -184,5 +184,5 @@ func (k *socket) OnClose(_ context.Context, c session.Closed) {
 		k.pump.arrived()
 	}
 	k.pump.close()
-	k.srv.metrics.closed(connection.WebSocket, c.Reason)
+	k.srv.svc.Metrics.closed(connection.WebSocket, c.Reason)
 }

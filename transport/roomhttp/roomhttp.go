@@ -7,13 +7,13 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"math"
 	"net/http"
-	"strconv"
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/input"
+	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/room"
+	"signalbox/appliance/room/connection"
 	"signalbox/transport"
 )
 
@@ -29,18 +29,13 @@ func (e *ShapeError) Error() string { return e.Msg }
 // Unwrap makes it bad input.
 func (e *ShapeError) Unwrap() error { return fault.New(fault.Invalid, "%s", e.Msg) }
 
-// statuses are the statuses of the rooms plane; what is not listed is as everywhere else.
-var statuses = map[fault.Code]int{fault.Invalid: http.StatusBadRequest}
-
 // Status is the HTTP status of an error, and of a refused frame (rooms B.3).
 func Status(err error) int {
 	if _, ok := errors.AsType[*ShapeError](err); ok {
 		return http.StatusUnprocessableEntity
 	}
-	if e, ok := errors.AsType[*fault.Error](err); ok {
-		if s, ok := statuses[e.Code]; ok {
-			return s
-		}
+	if e, ok := errors.AsType[*fault.Error](err); ok && e.Code == fault.Invalid { // all other codes are as everywhere else
+		return http.StatusBadRequest
 	}
 	return transport.ClassOf(err).Status
 }
@@ -75,10 +70,7 @@ func Detail(err error) any {
 // WriteError answers with the error's status: a text for 401, else {"detail": …}.
 func WriteError(w http.ResponseWriter, r *http.Request, err error) {
 	status := Status(err)
-	var e *fault.Error
-	if errors.As(err, &e) && e.Retry > 0 {
-		w.Header().Set("Retry-After", strconv.Itoa(int(math.Ceil(e.Retry.Seconds()))))
-	}
+	transport.SetRetryAfter(w, err)
 	if status == http.StatusUnauthorized {
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		w.WriteHeader(status)
@@ -146,4 +138,21 @@ func Answer(w http.ResponseWriter, r *http.Request, v any) error {
 func Closing(w http.ResponseWriter, err error) error {
 	w.Header().Set("Connection", "close")
 	return err
+}
+
+// Contract is a range of revisions that the server serves (rooms B.4).
+type Contract struct {
+	Speaks  int `json:"speaks"`
+	Accepts int `json:"accepts"`
+}
+
+// ServerInfo is how the server describes itself.
+type ServerInfo struct {
+	Version   *string             `json:"version"` // null when it is not told
+	Contracts map[string]Contract `json:"contracts"`
+}
+
+// InfoForAgents is what agents are told of a server of that version.
+func InfoForAgents(version string) ServerInfo {
+	return ServerInfo{optional.Of(version), map[string]Contract{"agent-protocol": {connection.Speaks, connection.Accepts}}}
 }

@@ -23,9 +23,12 @@ import (
 // Some hosts send numbers and lists as text, or fill optional arguments with "", whatever the model meant. An error would not
 // help there, so a value that has only one reading is converted to the type in the tool's schema. The tool refuses the rest.
 
+// toolHandler answers a call whose caller is known.
+type toolHandler func(ctx context.Context, who caller, req *mcp.CallToolRequest) (*mcp.CallToolResult, error)
+
 // addTool is the only way to add a tool. Its handler gets the arguments as a JSON object. erasable names those for which an empty
 // text removes a stored value.
-func (s *Server) addTool(to *mcp.Server, t *mcp.Tool, erasable []string, handler mcp.ToolHandler) {
+func (s *Server) addTool(to *mcp.Server, t *mcp.Tool, erasable []string, handler toolHandler) {
 	var schema jsonschema.Schema
 	if err := json.Unmarshal(encoded(t.InputSchema), &schema); err != nil {
 		panic(fmt.Sprintf("the schema of tool %s: %v", t.Name, err))
@@ -38,7 +41,7 @@ func (s *Server) addTool(to *mcp.Server, t *mcp.Tool, erasable []string, handler
 		if req.Params.Arguments, err = readArguments(&schema, erasable, req.Params.Arguments); err != nil {
 			return s.outcome(who, req.Params, nil, err)
 		}
-		return handler(ctx, req)
+		return handler(ctx, who, req)
 	})
 }
 

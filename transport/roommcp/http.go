@@ -11,7 +11,6 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/google/uuid"
 	"github.com/modelcontextprotocol/go-sdk/auth"
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 	"github.com/rs/zerolog"
@@ -163,14 +162,7 @@ func (s *Server) hold(ctx context.Context, c caller) (*right.Right, error) {
 
 // log begins a line of the level that the error deserves.
 func (s *Server) log(err error) *zerolog.Event {
-	level := zerolog.DebugLevel
-	switch fault.CodeOf(err) {
-	case fault.Unavailable:
-		level = zerolog.WarnLevel
-	case fault.Internal, fault.Corrupt, fault.OutcomeUnknown:
-		level = zerolog.ErrorLevel
-	}
-	return s.opts.Log.WithLevel(level).Err(err)
+	return s.opts.Log.WithLevel(transport.LevelOf(err)).Err(err)
 }
 
 // admit lets a request pass. done must be called when it is over.
@@ -185,15 +177,12 @@ func (s *Server) admit(r *http.Request) (c caller, done func(), err error) {
 		}
 		return c, nil, err
 	}
-	if path := r.PathValue("agent_id"); path != "" {
-		if id, err := uuid.Parse(path); err != nil || id != c.agent.ID {
-			return c, nil, fault.New(fault.Forbidden, "agent_id: this key is another agent's")
+	if r.PathValue("agent_id") != "" {
+		if err := roomhttp.OwnPath(r, c.agent); err != nil {
+			return c, nil, err
 		}
 	}
-	c.origin.UserAgent = r.UserAgent()
-	if addr := transport.ClientAddr(r.Context()); addr.IsValid() {
-		c.origin.SourceIP = addr.String()
-	}
+	c.origin = roomhttp.Origin(r)
 	c.sessionless = r.Header.Get("Mcp-Protocol-Version") >= sessionlessVersion
 	s.toRevived(r)
 	done, err = s.enter(c.agent.No, r.Header.Get(headerSession), r.Method == http.MethodPost)

@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
+	"signalbox/transport"
 )
 
 // connectionID is the id of the connection of the session that a host knows by this id. It is how a host finds its session
@@ -77,11 +78,11 @@ func (s *Server) repeat(ctx context.Context, sessionID, method string, params an
 	}
 	r.Header = http.Header{"Content-Type": {"application/json"}, "Accept": {"application/json, text/event-stream"},
 		headerSession: {sessionID}, "Authorization": {"Bearer none"}} // verified reads the context, not the key
-	w := &unreadAnswer{header: http.Header{}}
-	if s.handler.ServeHTTP(w, r); w.status >= http.StatusBadRequest {
-		return "", fault.New(fault.Internal, "%s was answered with %d", method, w.status)
+	w := transport.NewRecorder()
+	if s.handler.ServeHTTP(w, r); w.Status >= http.StatusBadRequest {
+		return "", fault.New(fault.Internal, "%s was answered with %d", method, w.Status)
 	}
-	return w.header.Get(headerSession), nil
+	return w.Header().Get(headerSession), nil
 }
 
 // toRevived points a request for a session of an earlier run at the SDK's session that stands for it now.
@@ -90,21 +91,6 @@ func (s *Server) toRevived(r *http.Request) {
 		r.Header.Set(headerSession, id)
 	}
 }
-
-// unreadAnswer is a response that goes to nobody.
-type unreadAnswer struct {
-	header http.Header
-	status int
-}
-
-// Header is kept.
-func (w *unreadAnswer) Header() http.Header { return w.header }
-
-// WriteHeader notes the status.
-func (w *unreadAnswer) WriteHeader(status int) { w.status = status }
-
-// Write drops the body.
-func (w *unreadAnswer) Write(p []byte) (int, error) { return len(p), nil }
 
 // keepLevel saves the log level that the host has set, so that its notifications go on after a restart.
 func (c *session) keepLevel(ctx context.Context, req mcp.Request) {

@@ -20,22 +20,8 @@ import (
 	"signalbox/appliance/room/operation"
 	"signalbox/appliance/room/timeline"
 	"signalbox/transport"
+	"signalbox/transport/roomconn"
 )
-
-// Metrics counts what sessions are handed; *roomconn.Metrics is one.
-type Metrics interface {
-	Delivered(t connection.Transport)
-	Gap(reset bool)
-}
-
-// noMetrics counts nothing.
-type noMetrics struct{}
-
-// Delivered does nothing.
-func (noMetrics) Delivered(connection.Transport) {}
-
-// Gap does nothing.
-func (noMetrics) Gap(bool) {}
 
 // Services are what the endpoint is a face of.
 type Services struct {
@@ -70,7 +56,7 @@ type Options struct {
 	MaxBody     int64         // bytes of a request; 0: the library's 4 MiB
 	Clock       clock.Clock
 	Log         zerolog.Logger
-	Metrics     Metrics // nil: nothing is counted
+	Metrics     *roomconn.Metrics // counts what sessions are handed; nil: of its own, registered nowhere
 }
 
 // Server serves the endpoint.
@@ -107,7 +93,7 @@ func New(s Services, o Options) *Server {
 		o.Clock = clock.System()
 	}
 	if o.Metrics == nil {
-		o.Metrics = noMetrics{}
+		o.Metrics = roomconn.NewMetrics(nil)
 	}
 	srv := &Server{svc: s, opts: o, sessions: map[string]*session{}, revived: map[string]string{}}
 	server := sync.OnceValue(srv.newMCP) // the SDK takes milliseconds to check the tools' schemas

@@ -65,12 +65,8 @@ func annotations(e operation.Effect) *mcp.ToolAnnotations {
 
 // tool is a handler whose session has its connection. What goes wrong is a tool error, so that the model reads it.
 func (s *Server) tool(do func(ctx context.Context, c *session, who caller, p *mcp.CallToolParamsRaw) (any,
-	error)) mcp.ToolHandler {
-	return func(ctx context.Context, req *mcp.CallToolRequest) (*mcp.CallToolResult, error) {
-		who, err := callerOf(req)
-		if err != nil {
-			return nil, err
-		}
+	error)) toolHandler {
+	return func(ctx context.Context, who caller, req *mcp.CallToolRequest) (_ *mcp.CallToolResult, err error) {
 		c := s.session(req.Session.ID())
 		if who.sessionless {
 			var done func()
@@ -97,12 +93,8 @@ func (s *Server) tool(do func(ctx context.Context, c *session, who caller, p *mc
 }
 
 // toolWithoutSession is tool for run tokens and API keys.
-func (s *Server) toolWithoutSession(do func(ctx context.Context, who caller, p *mcp.CallToolParamsRaw) (any, error)) mcp.ToolHandler {
-	return func(ctx context.Context, req *mcp.CallToolRequest) (*mcp.CallToolResult, error) {
-		who, err := callerOf(req)
-		if err != nil {
-			return nil, err
-		}
+func (s *Server) toolWithoutSession(do func(ctx context.Context, who caller, p *mcp.CallToolParamsRaw) (any, error)) toolHandler {
+	return func(ctx context.Context, who caller, req *mcp.CallToolRequest) (*mcp.CallToolResult, error) {
 		v, err := do(room.WithOrigin(ctx, who.origin), who, req.Params)
 		return s.outcome(who, req.Params, v, err)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"slices"
@@ -45,8 +46,6 @@ type Options struct {
 	WriteTimeout time.Duration
 	// CloseWait bounds the whole closing: flush, close frame, the peer's answer; 5 s.
 	CloseWait time.Duration
-	// CleanupTimeout bounds OnClose's context; 10 s.
-	CleanupTimeout time.Duration
 	// Brief says that sessions come and go in normal work: those that end in order are logged at debug.
 	Brief bool
 	// Codes are the plane's close codes and texts; reasons it leaves out get the engine's.
@@ -61,7 +60,6 @@ func (o *Options) setDefaults() {
 	o.PongWait = cmp.Or(o.PongWait, o.PingInterval)
 	o.WriteTimeout = cmp.Or(o.WriteTimeout, 10*time.Second)
 	o.CloseWait = cmp.Or(o.CloseWait, 5*time.Second)
-	o.CleanupTimeout = cmp.Or(o.CleanupTimeout, 10*time.Second)
 }
 
 // Group owns all live sessions of the process, of whatever plane: their goroutines, their timer, their count. Use one
@@ -234,10 +232,7 @@ func (p *Plane) Count() int {
 // Sessions returns the live sessions of all planes, oldest first.
 func (g *Group) Sessions() []*Session {
 	g.mu.Lock()
-	all := make([]*Session, 0, len(g.sessions))
-	for s := range g.sessions {
-		all = append(all, s)
-	}
+	all := slices.AppendSeq(make([]*Session, 0, len(g.sessions)), maps.Keys(g.sessions))
 	g.mu.Unlock()
 	slices.SortFunc(all, func(a, b *Session) int { return int(int64(a.id) - int64(b.id)) })
 	return all

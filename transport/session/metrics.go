@@ -28,25 +28,12 @@ func newMetrics(g *Group, reg prometheus.Registerer) (*metrics, error) {
 	if reg == nil {
 		return m, nil
 	}
-	for i, c := range m.all() {
-		if err := reg.Register(c); err != nil {
-			for _, done := range m.all()[:i] {
-				reg.Unregister(done)
-			}
-			return nil, err
-		}
-	}
-	return m, nil
+	return m, reg.Register(m)
 }
 
-func (m *metrics) all() []prometheus.Collector { return []prometheus.Collector{m.closes, m.panics, m} }
-
 func (m *metrics) unregister() {
-	if m.reg == nil {
-		return
-	}
-	for _, c := range m.all() {
-		m.reg.Unregister(c)
+	if m.reg != nil {
+		m.reg.Unregister(m)
 	}
 }
 
@@ -60,12 +47,16 @@ func (m *metrics) prepare(kind string) {
 
 // Describe is for prometheus.
 func (m *metrics) Describe(c chan<- *prometheus.Desc) {
+	m.closes.Describe(c)
+	m.panics.Describe(c)
 	c <- m.live
 	c <- m.queued
 }
 
 // Collect is for prometheus.
 func (m *metrics) Collect(c chan<- prometheus.Metric) {
+	m.closes.Collect(c)
+	m.panics.Collect(c)
 	type figures struct{ live, bytes int }
 	kinds := map[string]figures{}
 	m.group.mu.Lock()

@@ -229,9 +229,11 @@ func (s *Session) finish(h Handler) {
 	close(s.done)
 }
 
+const cleanupTimeout = 10 * time.Second
+
 func (s *Session) cleanUp(h Handler, closed Closed) {
 	defer s.recovered()
-	ctx, cancel := context.WithTimeout(context.Background(), s.plane.opts.CleanupTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), cleanupTimeout)
 	defer cancel()
 	h.OnClose(ctx, closed)
 }

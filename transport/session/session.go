@@ -40,7 +40,7 @@ type Handler interface {
 	// session: a *CloseError for its reason, anything else as Internal.
 	OnMessage(ctx context.Context, typ MessageType, data []byte) error
 	// OnClose runs exactly once, last, after the socket is closed: unregistering and slow clean-up belong here. The
-	// context is fresh, with Options.CleanupTimeout.
+	// context is fresh, with cleanupTimeout.
 	OnClose(ctx context.Context, closed Closed)
 }
 
@@ -182,7 +182,7 @@ func (s *Session) SendAs(typ MessageType, data []byte) error {
 		s.mu.Unlock()
 		return ErrClosed
 	}
-	maxFrames, maxBytes := s.queueLimits()
+	maxFrames, maxBytes := cmp.Or(s.maxFrames, s.plane.opts.QueueFrames), cmp.Or(s.maxBytes, s.plane.opts.QueueBytes)
 	if s.frames > 0 && (s.frames >= maxFrames || s.bytes+len(data) > maxBytes) {
 		s.mu.Unlock()
 		s.closeWith(Slow, "", nil)
@@ -213,14 +213,6 @@ func (s *Session) SetLimits(maxMessage, queueFrames, queueBytes int) {
 	s.mu.Lock()
 	s.maxFrames, s.maxBytes = queueFrames, queueBytes
 	s.mu.Unlock()
-}
-
-// queueLimits runs under s.mu.
-func (s *Session) queueLimits() (frames, bytes int) {
-	frames, bytes = s.maxFrames, s.maxBytes
-	frames = cmp.Or(frames, s.plane.opts.QueueFrames)
-	bytes = cmp.Or(bytes, s.plane.opts.QueueBytes)
-	return frames, bytes
 }
 
 // messageLimit is the largest message that is accepted now.

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"encoding/binary"
 	"net"
 	"runtime/debug"
@@ -135,12 +136,7 @@ func (s *Session) writeEnd(w *packer, err error) {
 	p := policies[reason]
 	if err == nil && p.frame {
 		code := s.plane.code(reason)
-		if text == "" {
-			text = code.Text
-		}
-		if number == 0 {
-			number = code.Code
-		}
+		number, text = cmp.Or(number, code.Code), cmp.Or(text, code.Text)
 		body := binary.BigEndian.AppendUint16(make([]byte, 0, 2+maxCloseText), uint16(number))
 		err = w.add(opClose, append(body, truncate.Bytes(text, maxCloseText)...))
 		if err == nil {
