@@ -76,14 +76,14 @@ func (s *Server) policiesFor(r *http.Request, p room.Person) (func(room.Agent) *
 }
 
 // agents lists by name all agents that the person may know of: any may be put into a room.
-func (s *Server) agents(w http.ResponseWriter, r *http.Request, p room.Person) error {
+func (s *Server) agents(r *http.Request, p room.Person) (any, error) {
 	var all []room.Agent
 	f := identity.AgentFilter{SeenBy: p.Actor(), Prefix: r.URL.Query().Get("prefix")}
 	for more := true; more; {
 		var page []room.Agent
 		var err error
 		if page, more, err = s.svc.Identity.Agents(r.Context(), f); err != nil {
-			return err
+			return nil, err
 		}
 		all = append(all, page...)
 		if more {
@@ -92,7 +92,7 @@ func (s *Server) agents(w http.ResponseWriter, r *http.Request, p room.Person) e
 	}
 	shown, err := s.policiesFor(r, p)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	ids := make(map[int64]*uuid.UUID, len(all))
 	for i := range all {
@@ -102,21 +102,21 @@ func (s *Server) agents(w http.ResponseWriter, r *http.Request, p room.Person) e
 	for i, a := range all {
 		out[i] = s.agentOf(a, ids[a.ParentNo], shown(a))
 	}
-	return roomhttp.Answer(w, r, out)
+	return out, nil
 }
 
-func (s *Server) agent(w http.ResponseWriter, r *http.Request, p room.Person) error {
+func (s *Server) agent(r *http.Request, p room.Person) (any, error) {
 	a, err := s.svc.Identity.AgentSeenBy(r.Context(), p.Actor(), pathID(r, "agent"))
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return s.showAgent(w, r, a, p)
+	return s.showAgent(r, a, p)
 }
 
-func (s *Server) showAgent(w http.ResponseWriter, r *http.Request, a room.Agent, to room.Person) error {
+func (s *Server) showAgent(r *http.Request, a room.Agent, to room.Person) (any, error) {
 	shown, err := s.policiesFor(r, to)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	var parent *uuid.UUID
 	if a.ParentNo != 0 {
@@ -124,30 +124,27 @@ func (s *Server) showAgent(w http.ResponseWriter, r *http.Request, a room.Agent,
 		if err == nil {
 			parent = &p.ID
 		} else if !fault.Is(err, fault.NotFound) { // it may have gone in between
-			return err
+			return nil, err
 		}
 	}
-	return roomhttp.Answer(w, r, agentDetail{s.agentOf(a, parent, shown(a)), a.RawProfile, a.Tools, a.Models, a.Metadata})
+	return agentDetail{s.agentOf(a, parent, shown(a)), a.RawProfile, a.Tools, a.Models, a.Metadata}, nil
 }
 
-func (s *Server) deleteAgent(w http.ResponseWriter, r *http.Request, p room.Person) error {
-	if err := s.svc.Identity.DeleteAgent(r.Context(), p.Actor(), pathID(r, "agent")); err != nil {
-		return err
-	}
-	return done(w, r)
+func (s *Server) deleteAgent(r *http.Request, p room.Person) (any, error) {
+	return done, s.svc.Identity.DeleteAgent(r.Context(), p.Actor(), pathID(r, "agent"))
 }
 
 // register makes an agent of the person (rooms A.3).
-func (s *Server) register(w http.ResponseWriter, r *http.Request, p room.Person) error {
+func (s *Server) register(r *http.Request, p room.Person) (any, error) {
 	var n identity.NewAgent
 	if err := roomhttp.Decode(r, &n); err != nil {
-		return err
+		return nil, err
 	}
-	return s.registered(w, r, p, n)
+	return s.registered(r, p, n)
 }
 
 // registerOther makes an agent that asks by itself for what is new: its profile is fixed (rooms I).
-func (s *Server) registerOther(w http.ResponseWriter, r *http.Request, p room.Person) error {
+func (s *Server) registerOther(r *http.Request, p room.Person) (any, error) {
 	var in struct {
 		Name        *string `json:"name"`
 		Description string  `json:"description"`
@@ -156,48 +153,48 @@ func (s *Server) registerOther(w http.ResponseWriter, r *http.Request, p room.Pe
 		Overwrite   bool    `json:"overwrite"`
 	}
 	if err := roomhttp.Decode(r, &in); err != nil {
-		return err
+		return nil, err
 	}
 	name, err := roomhttp.Need("name", in.Name)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return s.registered(w, r, p, identity.NewAgent{Name: name, Description: in.Description, DisplayName: in.DisplayName,
+	return s.registered(r, p, identity.NewAgent{Name: name, Description: in.Description, DisplayName: in.DisplayName,
 		IconURL: in.IconURL, Overwrite: in.Overwrite, Profile: room.Profile{ConnectionModel: room.SessionPassive,
 			MessageExchange: true, Commands: identity.NoCommands()}})
 }
 
-func (s *Server) registered(w http.ResponseWriter, r *http.Request, p room.Person, n identity.NewAgent) error {
+func (s *Server) registered(r *http.Request, p room.Person, n identity.NewAgent) (any, error) {
 	got, err := s.svc.Identity.Register(r.Context(), identity.RegistrantOf(p), n)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return roomhttp.Answer(w, r, struct {
+	return struct {
 		ID       uuid.UUID `json:"id"`
 		APIKey   string    `json:"api_key"`
 		ClientID *string   `json:"oauth_client_id"` // there is none: an agent has its key alone
 		Note     *string   `json:"note"`
 		Warnings []string  `json:"policy_warnings,omitempty"`
-	}{got.Agent.ID, got.Key.Reveal(), nil, optional.Of(identity.OwnerOnlyHint(got.Agent)), got.Agent.Policy.Warnings()})
+	}{got.Agent.ID, got.Key.Reveal(), nil, optional.Of(identity.OwnerOnlyHint(got.Agent)), got.Agent.Policy.Warnings()}, nil
 }
 
 // setPolicy says who may address an agent (rooms D.8); null opens it to everybody.
-func (s *Server) setPolicy(w http.ResponseWriter, r *http.Request, p room.Person) error {
+func (s *Server) setPolicy(r *http.Request, p room.Person) (any, error) {
 	var in map[string]json.RawMessage
 	if err := roomhttp.Decode(r, &in); err != nil {
-		return err
+		return nil, err
 	}
 	raw, given := in["policy"]
 	if !given {
-		return &roomhttp.ShapeError{Msg: "body.policy: is required: an object of rules, or null"}
+		return nil, &roomhttp.ShapeError{Msg: "body.policy: is required: an object of rules, or null"}
 	}
 	policy, err := room.ParsePolicy(raw)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	a, err := s.svc.Identity.SetPolicy(r.Context(), p.Actor(), pathID(r, "agent"), policy)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return s.showAgent(w, r, a, p)
+	return s.showAgent(r, a, p)
 }

@@ -89,11 +89,7 @@ func hidePassword(err error) error {
 // admit answers with a session: the person, and the cookie.
 func (s *Server) admit(w http.ResponseWriter, r *http.Request, session identity.Session) error {
 	s.setCookie(w, r, session.Token.Reveal(), int(identity.SessionAge/time.Second))
-	return s.show(w, r, session.Person)
-}
-
-func (s *Server) show(w http.ResponseWriter, r *http.Request, p room.Person) error {
-	return roomhttp.Answer(w, r, signedIn{userOf(p), s.info()})
+	return roomhttp.Answer(w, r, signedIn{userOf(session.Person), s.info()})
 }
 
 // setCookie gives the cookie its flags (rooms A.6); maxAge below zero removes it.
@@ -122,11 +118,11 @@ func (s *Server) logout(w http.ResponseWriter, r *http.Request, p room.Person) e
 		return err
 	}
 	s.setCookie(w, r, "", -1)
-	return done(w, r)
+	return roomhttp.Answer(w, r, done)
 }
 
-func (s *Server) me(w http.ResponseWriter, r *http.Request, p room.Person) error {
-	return s.show(w, r, p)
+func (s *Server) me(r *http.Request, p room.Person) (any, error) {
+	return signedIn{userOf(p), s.info()}, nil
 }
 
 // config says how people sign in; it is for everybody.
@@ -135,24 +131,17 @@ func (s *Server) config(w http.ResponseWriter, r *http.Request) error {
 }
 
 // users lists everybody, to admins.
-func (s *Server) users(w http.ResponseWriter, r *http.Request, p room.Person) error {
+func (s *Server) users(r *http.Request, p room.Person) (any, error) {
 	if err := adminOnly(p); err != nil {
-		return err
+		return nil, err
 	}
 	people, err := s.svc.Identity.People(r.Context())
-	if err != nil {
-		return err
-	}
-	out := make([]user, len(people))
-	for i, p := range people {
-		out[i] = userOf(p)
-	}
-	return roomhttp.Answer(w, r, out)
+	return each(people, userOf), err
 }
 
-func (s *Server) createUser(w http.ResponseWriter, r *http.Request, p room.Person) error {
+func (s *Server) createUser(r *http.Request, p room.Person) (any, error) {
 	if err := adminOnly(p); err != nil {
-		return err
+		return nil, err
 	}
 	var in struct {
 		Name     *string   `json:"name"`
@@ -161,28 +150,25 @@ func (s *Server) createUser(w http.ResponseWriter, r *http.Request, p room.Perso
 		Role     room.Role `json:"role"`
 	}
 	if err := roomhttp.Decode(r, &in); err != nil {
-		return hidePassword(err)
+		return nil, hidePassword(err)
 	}
 	n := identity.NewPerson{Role: in.Role}
 	var err error
 	if n.Name, err = roomhttp.Need("name", in.Name); err != nil {
-		return err
+		return nil, err
 	}
 	if n.Email, err = roomhttp.Need("email", in.Email); err != nil {
-		return err
+		return nil, err
 	}
 	password, err := roomhttp.Need("password", in.Password)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if n.Password = secret.NewText(password); password == "" {
-		return fault.Field("password", "must not be empty")
+		return nil, fault.Field("password", "must not be empty")
 	}
 	made, err := s.svc.Identity.CreatePerson(r.Context(), p.Actor(), n)
-	if err != nil {
-		return err
-	}
-	return roomhttp.Answer(w, r, userOf(made))
+	return userOf(made), err
 }
 
 // key is a registration key without its text.
@@ -196,45 +182,35 @@ type key struct {
 func keyOf(k identity.Key) key { return key{k.ID, k.Kind, k.Label, k.CreatedAt} }
 
 // keys lists the person's own registration keys.
-func (s *Server) keys(w http.ResponseWriter, r *http.Request, p room.Person) error {
+func (s *Server) keys(r *http.Request, p room.Person) (any, error) {
 	list, err := s.svc.Identity.Keys(r.Context(), p.No, false)
-	if err != nil {
-		return err
-	}
-	out := make([]key, len(list))
-	for i, k := range list {
-		out[i] = keyOf(k)
-	}
-	return roomhttp.Answer(w, r, out)
+	return each(list, keyOf), err
 }
 
 // createKey makes a registration key of the person and tells its text this once.
-func (s *Server) createKey(w http.ResponseWriter, r *http.Request, p room.Person) error {
+func (s *Server) createKey(r *http.Request, p room.Person) (any, error) {
 	var in struct {
 		Label *string `json:"label"`
 	}
 	if err := roomhttp.Decode(r, &in); err != nil {
-		return err
+		return nil, err
 	}
 	label, err := roomhttp.Need("label", in.Label)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	k, text, err := s.svc.Identity.CreateKey(r.Context(), p.Actor(), identity.NewKey{Kind: identity.KeyRegistration, Label: label})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return roomhttp.Answer(w, r, struct {
+	return struct {
 		key
 		Text string `json:"key"`
-	}{keyOf(k), text.Reveal()})
+	}{keyOf(k), text.Reveal()}, nil
 }
 
-func (s *Server) revokeKey(w http.ResponseWriter, r *http.Request, p room.Person) error {
-	if err := s.svc.Identity.RevokeKey(r.Context(), p.Actor(), pathID(r, "id")); err != nil {
-		return err
-	}
-	return done(w, r)
+func (s *Server) revokeKey(r *http.Request, p room.Person) (any, error) {
+	return done, s.svc.Identity.RevokeKey(r.Context(), p.Actor(), pathID(r, "id"))
 }
 
 func adminOnly(p room.Person) error {

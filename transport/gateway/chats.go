@@ -89,6 +89,10 @@ type attachment struct {
 	Type     string `json:"type"`
 }
 
+func attachmentOf(f room.Attachment) attachment {
+	return attachment{f.Media, f.Filename, f.Mimetype, f.Size, f.Type}
+}
+
 // messageOf shows an item to a person.
 func messageOf(roomID uuid.UUID, it room.Item, to room.Person) (message, error) {
 	m := message{ID: it.ID, Seq: it.Position, RoomID: roomID, SentAt: it.At, Source: string(it.Kind), Body: it.Body,
@@ -119,9 +123,7 @@ func messageOf(roomID uuid.UUID, it room.Item, to room.Person) (message, error) 
 	if err := json.Unmarshal(it.Attachments, &files); err != nil {
 		return m, fault.Wrap(fault.Internal, err, "decode the attachments of a message")
 	}
-	for _, f := range files {
-		m.Attachments = append(m.Attachments, attachment{f.Media, f.Filename, f.Mimetype, f.Size, f.Type})
-	}
+	m.Attachments = each(files, attachmentOf)
 	return m, nil
 }
 
@@ -168,10 +170,10 @@ func (s *Server) chatOf(ctx context.Context, r room.Room, p room.Person) (chat, 
 }
 
 // chats lists the rooms that the person is in, archived ones too.
-func (s *Server) chats(w http.ResponseWriter, r *http.Request, p room.Person) error {
+func (s *Server) chats(r *http.Request, p room.Person) (any, error) {
 	rooms, err := s.svc.Directory.RoomsOfPerson(r.Context(), p.No, true)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	out := make([]chat, 0, len(rooms))
 	for _, found := range rooms {
@@ -180,15 +182,15 @@ func (s *Server) chats(w http.ResponseWriter, r *http.Request, p room.Person) er
 			continue
 		}
 		if err != nil {
-			return err
+			return nil, err
 		}
 		out = append(out, c)
 	}
-	return roomhttp.Answer(w, r, map[string]any{"chats": out})
+	return map[string]any{"chats": out}, nil
 }
 
 // createChat opens a private room of the person with agents; with one agent every line addresses it (rooms I).
-func (s *Server) createChat(w http.ResponseWriter, r *http.Request, p room.Person) error {
+func (s *Server) createChat(r *http.Request, p room.Person) (any, error) {
 	var in struct {
 		AgentIDs  []string `json:"agentIds"`
 		AgentID   *string  `json:"agentId"`
@@ -196,33 +198,33 @@ func (s *Server) createChat(w http.ResponseWriter, r *http.Request, p room.Perso
 		RequestID *string  `json:"requestId"`
 	}
 	if err := roomhttp.Decode(r, &in); err != nil {
-		return err
+		return nil, err
 	}
 	n := directory.NewRoom{Chat: true, Name: strings.TrimSpace(in.Name)}
 	var err error
 	if n.RequestID, err = requestID(in.RequestID); err != nil {
-		return err
+		return nil, err
 	}
 	switch {
 	case in.AgentID != nil && len(in.AgentIDs) > 0:
-		return fault.Field("agentId", "must be absent beside agentIds")
+		return nil, fault.Field("agentId", "must be absent beside agentIds")
 	case in.AgentID != nil:
 		in.AgentIDs = []string{*in.AgentID}
 	case len(in.AgentIDs) == 0:
-		return fault.Field("agentIds", "must name at least one agent")
+		return nil, fault.Field("agentIds", "must name at least one agent")
 	}
 	var names []string
 	for _, text := range in.AgentIDs {
 		id, err := parseID("agentIds", text)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		a, err := s.svc.Identity.AgentSeenBy(r.Context(), p.Actor(), id)
 		if fault.Is(err, fault.NotFound) {
-			return fault.Field("agentIds", "agent %s not found", id)
+			return nil, fault.Field("agentIds", "agent %s not found", id)
 		}
 		if err != nil {
-			return err
+			return nil, err
 		}
 		n.Agents, names = append(n.Agents, directory.Invitation{AgentID: id}), append(names, a.Name)
 	}
@@ -231,17 +233,14 @@ func (s *Server) createChat(w http.ResponseWriter, r *http.Request, p room.Perso
 	}
 	made, err := s.svc.Directory.Create(r.Context(), p.Actor(), n)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return s.showChat(w, r, made, p)
+	return s.showChat(r, made, p)
 }
 
-func (s *Server) showChat(w http.ResponseWriter, r *http.Request, made room.Room, p room.Person) error {
+func (s *Server) showChat(r *http.Request, made room.Room, p room.Person) (any, error) {
 	c, err := s.chatOf(r.Context(), made, p)
-	if err != nil {
-		return err
-	}
-	return roomhttp.Answer(w, r, map[string]any{"chat": c})
+	return map[string]any{"chat": c}, err
 }
 
 // requestID checks an idempotency key.
@@ -267,36 +266,33 @@ func (s *Server) findChat(r *http.Request, p room.Person) (room.Room, error) {
 }
 
 // messages is a page of a room's log, oldest first.
-func (s *Server) messages(w http.ResponseWriter, r *http.Request, p room.Person) error {
+func (s *Server) messages(r *http.Request, p room.Person) (any, error) {
 	found, err := s.findChat(r, p)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	before, err := query(r, "beforeSeq", 0, 1, 1<<53-1)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	limit, err := query(r, "limit", chatPage, 1, maxChatPage)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	// Page and head are of one snapshot: a stream opened at the head misses nothing that the newest page has not.
 	page, err := s.svc.Reading.Page(r.Context(), found.No, reading.Range{From: before, Limit: int(limit)})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	list, err := messagesOf(found.ID, page.Items, p)
-	if err != nil {
-		return err
-	}
-	return roomhttp.Answer(w, r, map[string]any{"messages": list, "headSeq": page.Head, "hasMore": page.More})
+	return map[string]any{"messages": list, "headSeq": page.Head, "hasMore": page.More}, err
 }
 
 // post says something in a room; the answer holds the message and what the server said to it (rooms I).
-func (s *Server) post(w http.ResponseWriter, r *http.Request, p room.Person) error {
+func (s *Server) post(r *http.Request, p room.Person) (any, error) {
 	found, err := s.findChat(r, p)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	var in struct {
 		RequestID  *string  `json:"requestId"`
@@ -306,24 +302,21 @@ func (s *Server) post(w http.ResponseWriter, r *http.Request, p room.Person) err
 		Mention    *string  `json:"mentionAgentId"`
 	}
 	if err := roomhttp.Decode(r, &in); err != nil {
-		return err
+		return nil, err
 	}
-	d := timeline.Draft{Actor: p.Actor(), RoomID: found.ID, Body: in.Body}
+	d := timeline.Draft{Actor: p.Actor(), RoomID: found.ID, Body: in.Body, ThreadID: optional.Value(in.ThreadRoot)}
 	if d.RequestID, err = requestID(in.RequestID); err != nil {
-		return err
-	}
-	if in.ThreadRoot != nil {
-		d.ThreadID = *in.ThreadRoot
+		return nil, err
 	}
 	if in.Mention != nil {
 		if d.Body, d.RefuseNew, err = s.mention(r.Context(), found, in.Body, *in.Mention); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	if len(in.UploadIDs) > 0 {
 		var stale error
 		if d.Attachments, stale, err = s.svc.Media.Attachments(r.Context(), d.Actor, found.ID, in.UploadIDs); err != nil {
-			return err
+			return nil, err
 		}
 		if d.RefuseNew == nil {
 			d.RefuseNew = stale
@@ -331,13 +324,10 @@ func (s *Server) post(w http.ResponseWriter, r *http.Request, p room.Person) err
 	}
 	posted, err := s.svc.Timeline.Post(r.Context(), d)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	list, err := messagesOf(found.ID, append([]room.Item{posted.Item}, posted.Answers...), p)
-	if err != nil {
-		return err
-	}
-	return roomhttp.Answer(w, r, map[string]any{"messages": list})
+	return map[string]any{"messages": list}, err
 }
 
 // mention makes a body mention an agent of the room: "@name " before it, unless it mentions the agent already (rooms I). In a
@@ -383,30 +373,30 @@ func mentioning(body, name string) string {
 }
 
 // addMember brings a person into a room; only a manager of it may, also for themselves (rooms I).
-func (s *Server) addMember(w http.ResponseWriter, r *http.Request, p room.Person) error {
+func (s *Server) addMember(r *http.Request, p room.Person) (any, error) {
 	found, err := s.findRoom(r, p)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	var in struct {
 		UserID *string `json:"userId"`
 	}
 	if err := roomhttp.Decode(r, &in); err != nil {
-		return err
+		return nil, err
 	}
 	userID, err := needID("userId", in.UserID)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	manages, err := s.svc.Directory.Manages(r.Context(), p.Actor(), found.ID)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if !manages {
-		return fault.New(fault.Forbidden, "only a manager of room %q may add people", found.Name)
+		return nil, fault.New(fault.Forbidden, "only a manager of room %q may add people", found.Name)
 	}
 	if _, err := s.svc.Directory.AddPeople(r.Context(), p.Actor(), found.ID, []directory.Introduction{{PersonID: userID}}); err != nil {
-		return err
+		return nil, err
 	}
-	return s.showChat(w, r, found, p)
+	return s.showChat(r, found, p)
 }

@@ -82,9 +82,17 @@ func New(s Services, o Options) (*Server, error) {
 func (s *Server) Routes(mux transport.Router) {
 	mux.HandleFunc("POST /gateway/auth/login", s.public(s.login))
 	mux.HandleFunc("GET /gateway/auth/config", s.public(s.config))
-	for pattern, h := range map[string]handler{
-		"POST /auth/refresh":                    s.refresh,
-		"POST /auth/logout":                     s.logout,
+	handle := func(pattern string, h handler) {
+		method, path, _ := strings.Cut(pattern, " ")
+		mux.HandleFunc(method+" /gateway"+path, s.person(h))
+	}
+	handle("POST /auth/refresh", s.refresh)
+	handle("POST /auth/logout", s.logout)
+	handle("GET /rooms/{room}/media", s.whileSignedIn(s.download))
+	handle("POST /rooms/{room}/media", s.whileSignedIn(s.upload))
+	handle("GET /chats/events", s.whileSignedIn(s.events))
+	handle("POST /rooms", answering(http.StatusCreated, s.createRoom))
+	for pattern, q := range map[string]question{
 		"GET /auth/me":                          s.me,
 		"GET /users":                            s.users,
 		"POST /users":                           s.confirmed(s.createUser),
@@ -98,7 +106,6 @@ func (s *Server) Routes(mux transport.Router) {
 		"DELETE /agents/{agent}":                s.deleteAgent,
 		"PUT /agents/{agent}/addressing-policy": s.setPolicy,
 		"GET /rooms":                            s.rooms,
-		"POST /rooms":                           s.createRoom,
 		"GET /rooms/{room}":                     s.room,
 		"PATCH /rooms/{room}":                   s.updateRoom,
 		"DELETE /rooms/{room}":                  s.deleteRoom,
@@ -112,22 +119,31 @@ func (s *Server) Routes(mux transport.Router) {
 		"GET /rooms/{room}/roles/{role}":        s.role,
 		"PATCH /rooms/{room}/roles/{role}":      s.editRole,
 		"DELETE /rooms/{room}/roles/{role}":     s.deleteRole,
-		"GET /rooms/{room}/media":               s.whileSignedIn(s.download),
-		"POST /rooms/{room}/media":              s.whileSignedIn(s.upload),
 		"GET /chats":                            s.chats,
 		"POST /chats":                           s.createChat,
-		"GET /chats/events":                     s.whileSignedIn(s.events),
 		"GET /chats/{room}/messages":            s.messages,
 		"POST /chats/{room}/messages":           s.post,
 		"POST /chats/{room}/members":            s.addMember,
 	} {
-		method, path, _ := strings.Cut(pattern, " ")
-		mux.HandleFunc(method+" /gateway"+path, s.person(h))
+		handle(pattern, answering(http.StatusOK, q))
 	}
 }
 
 // handler answers a request of a person, or returns the error to answer with.
 type handler func(w http.ResponseWriter, r *http.Request, p room.Person) error
+
+// question is a handler that returns the body of its answer, which counts only without an error.
+type question func(r *http.Request, p room.Person) (any, error)
+
+func answering(status int, q question) handler {
+	return func(w http.ResponseWriter, r *http.Request, p room.Person) error {
+		body, err := q(r, p)
+		if err == nil {
+			transport.WriteJSON(w, r, status, body)
+		}
+		return err
+	}
+}
 
 // public passes everybody on.
 func (s *Server) public(h func(w http.ResponseWriter, r *http.Request) error) http.HandlerFunc {
@@ -198,8 +214,15 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 }
 
 // done answers what changed something and has nothing to show.
-func done(w http.ResponseWriter, r *http.Request) error {
-	return roomhttp.Answer(w, r, map[string]bool{"ok": true})
+var done = map[string]bool{"ok": true}
+
+// each shows the elements of a list. The result is never nil, which would be null.
+func each[T, Shown any](list []T, show func(T) Shown) []Shown {
+	out := make([]Shown, len(list))
+	for i, v := range list {
+		out[i] = show(v)
+	}
+	return out
 }
 
 // checkPath refuses a path with a text that is no id in the place of one: it names nothing.

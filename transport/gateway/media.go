@@ -23,11 +23,7 @@ func (s *Server) upload(w http.ResponseWriter, r *http.Request, p room.Person) e
 	if err != nil {
 		return err
 	}
-	out := make([]attachment, len(files))
-	for i, f := range files {
-		out[i] = attachment{f.Media, f.Filename, f.Mimetype, f.Size, f.Type}
-	}
-	return roomhttp.Answer(w, r, map[string]any{"uploads": out})
+	return roomhttp.Answer(w, r, map[string]any{"uploads": each(files, attachmentOf)})
 }
 
 func (s *Server) receive(w http.ResponseWriter, r *http.Request, p room.Person) ([]room.Attachment, error) {

@@ -22,14 +22,6 @@ func roleOf(d room.RoleDef) role {
 	return role{d.Name, d.Exclusive, d.Instructions, d.CreatedAt, d.UpdatedAt}
 }
 
-func rolesOf(list []room.RoleDef) []role {
-	out := make([]role, len(list))
-	for i, d := range list {
-		out[i] = roleOf(d)
-	}
-	return out
-}
-
 // newRole is a role as a request defines it.
 type newRole struct {
 	Name         *string `json:"name"`
@@ -42,66 +34,51 @@ func (n newRole) role(field string) (directory.NewRole, error) {
 	return directory.NewRole{Name: name, Exclusive: n.Exclusive, Instructions: n.Instructions}, err
 }
 
-func (s *Server) roles(w http.ResponseWriter, r *http.Request, p room.Person) error {
+func (s *Server) roles(r *http.Request, p room.Person) (any, error) {
 	found, err := s.findRoom(r, p)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	list, err := s.svc.Directory.Roles(r.Context(), found.ID)
-	if err != nil {
-		return err
-	}
-	return roomhttp.Answer(w, r, rolesOf(list))
+	return each(list, roleOf), err
 }
 
-func (s *Server) role(w http.ResponseWriter, r *http.Request, p room.Person) error {
+func (s *Server) role(r *http.Request, p room.Person) (any, error) {
 	found, err := s.findRoom(r, p)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	d, err := s.svc.Directory.Role(r.Context(), found.ID, r.PathValue("role"))
-	if err != nil {
-		return err
-	}
-	return roomhttp.Answer(w, r, roleOf(d))
+	return roleOf(d), err
 }
 
-func (s *Server) createRole(w http.ResponseWriter, r *http.Request, p room.Person) error {
+func (s *Server) createRole(r *http.Request, p room.Person) (any, error) {
 	var in newRole
 	if err := roomhttp.Decode(r, &in); err != nil {
-		return err
+		return nil, err
 	}
 	n, err := in.role("")
 	if err != nil {
-		return err
+		return nil, err
 	}
 	d, err := s.svc.Directory.DefineRole(r.Context(), p.Actor(), pathID(r, "room"), n)
-	if err != nil {
-		return err
-	}
-	return roomhttp.Answer(w, r, roleOf(d))
+	return roleOf(d), err
 }
 
-func (s *Server) editRole(w http.ResponseWriter, r *http.Request, p room.Person) error {
+func (s *Server) editRole(r *http.Request, p room.Person) (any, error) {
 	var in struct {
 		Name         *string `json:"name"`
 		Exclusive    *bool   `json:"exclusive"`
 		Instructions *string `json:"instructions"`
 	}
 	if err := roomhttp.Decode(r, &in); err != nil {
-		return err
+		return nil, err
 	}
 	d, err := s.svc.Directory.EditRole(r.Context(), p.Actor(), pathID(r, "room"), r.PathValue("role"),
 		directory.RoleChange{Name: in.Name, Exclusive: in.Exclusive, Instructions: in.Instructions})
-	if err != nil {
-		return err
-	}
-	return roomhttp.Answer(w, r, roleOf(d))
+	return roleOf(d), err
 }
 
-func (s *Server) deleteRole(w http.ResponseWriter, r *http.Request, p room.Person) error {
-	if err := s.svc.Directory.DeleteRole(r.Context(), p.Actor(), pathID(r, "room"), r.PathValue("role")); err != nil {
-		return err
-	}
-	return done(w, r)
+func (s *Server) deleteRole(r *http.Request, p room.Person) (any, error) {
+	return done, s.svc.Directory.DeleteRole(r.Context(), p.Actor(), pathID(r, "room"), r.PathValue("role"))
 }

@@ -12,7 +12,6 @@ import (
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/directory"
 	"signalbox/appliance/room/identity"
-	"signalbox/transport"
 	"signalbox/transport/roomhttp"
 )
 
@@ -82,24 +81,17 @@ type personMember struct {
 }
 
 // rooms lists the rooms that the person may read or is in.
-func (s *Server) rooms(w http.ResponseWriter, r *http.Request, p room.Person) error {
+func (s *Server) rooms(r *http.Request, p room.Person) (any, error) {
 	f := directory.Filter{Group: r.URL.Query().Get("group_id")}
 	switch v := r.URL.Query().Get("include_archived"); v {
 	case "", "false":
 	case "true":
 		f.IncludeArchived = true
 	default:
-		return fault.Field("include_archived", "must be true or false")
+		return nil, fault.Field("include_archived", "must be true or false")
 	}
 	list, err := s.svc.Directory.Rooms(r.Context(), p.Actor(), f)
-	if err != nil {
-		return err
-	}
-	out := make([]roomShape, len(list))
-	for i, found := range list {
-		out[i] = roomOf(found)
-	}
-	return roomhttp.Answer(w, r, out)
+	return each(list, roomOf), err
 }
 
 // newRoom is the body of POST /rooms (rooms I).
@@ -118,35 +110,33 @@ type newRoom struct {
 	GroupID         *string          `json:"group_id"`
 }
 
-func (s *Server) createRoom(w http.ResponseWriter, r *http.Request, p room.Person) error {
+func (s *Server) createRoom(r *http.Request, p room.Person) (any, error) {
 	var in newRoom
 	if err := roomhttp.Decode(r, &in); err != nil {
-		return err
+		return nil, err
 	}
 	n := directory.NewRoom{Description: in.Description, Instructions: in.Instructions, Channel: in.ChannelType,
 		ReadVisibility: in.ReadVisibility, WriteVisibility: in.WriteVisibility, InternalOnly: in.InternalOnly}
 	var err error
 	if n.Name, err = roomhttp.Need("name", in.Name); err != nil {
-		return err
+		return nil, err
 	}
-	if in.GroupID != nil {
-		n.Group = *in.GroupID
-	}
+	n.Group = optional.Value(in.GroupID)
 	if n.Agents, err = invitations(in.AgentIDs, in.AgentNames, in.JoinListeners); err != nil {
-		return err
+		return nil, err
 	}
 	for i, given := range in.Roles {
 		made, err := given.role(fmt.Sprintf("roles[%d].", i))
 		if err != nil {
-			return err
+			return nil, err
 		}
 		n.Roles = append(n.Roles, made)
 	}
 	made, err := s.svc.Directory.Create(r.Context(), p.Actor(), n)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return s.showRoom(w, r, made, http.StatusCreated)
+	return s.showRoom(r, made)
 }
 
 // invitations reads the agents of a request, by id and by name. Each listener must be one of them.
@@ -183,37 +173,29 @@ func (s *Server) findRoom(r *http.Request, p room.Person) (room.Room, error) {
 	return s.svc.Directory.Room(r.Context(), p.Actor(), pathID(r, "room"))
 }
 
-func (s *Server) room(w http.ResponseWriter, r *http.Request, p room.Person) error {
+func (s *Server) room(r *http.Request, p room.Person) (any, error) {
 	found, err := s.findRoom(r, p)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return s.showRoom(w, r, found, http.StatusOK)
+	return s.showRoom(r, found)
 }
 
-func (s *Server) showRoom(w http.ResponseWriter, r *http.Request, found room.Room, status int) error {
+func (s *Server) showRoom(r *http.Request, found room.Room) (any, error) {
 	agents, people, err := s.svc.Directory.Members(r.Context(), found.ID)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	roles, err := s.svc.Directory.Roles(r.Context(), found.ID)
-	if err != nil {
-		return err
-	}
-	out := roomDetail{roomShape: roomOf(found), Agents: make([]member, len(agents)), People: make([]personMember, len(people)),
-		Roles: rolesOf(roles)}
-	for i, m := range agents {
-		out.Agents[i] = memberOf(m)
-	}
+	out := roomDetail{roomOf(found), each(agents, memberOf), make([]personMember, len(people)), each(roles, roleOf)}
 	for i, m := range people {
 		out.People[i] = personMember{m.Person.ID, m.Person.Name, m.Manager, m.JoinedAt}
 	}
-	transport.WriteJSON(w, r, status, out)
-	return nil
+	return out, err
 }
 
 // updateRoom changes what is given; a group_id of null takes the room out of its group.
-func (s *Server) updateRoom(w http.ResponseWriter, r *http.Request, p room.Person) error {
+func (s *Server) updateRoom(r *http.Request, p room.Person) (any, error) {
 	var in struct {
 		Name            *string           `json:"name"`
 		Description     *string           `json:"description"`
@@ -225,7 +207,7 @@ func (s *Server) updateRoom(w http.ResponseWriter, r *http.Request, p room.Perso
 		GroupID         nullable          `json:"group_id"`
 	}
 	if err := roomhttp.Decode(r, &in); err != nil {
-		return err
+		return nil, err
 	}
 	c := directory.RoomChange{Name: in.Name, Description: in.Description, Instructions: in.Instructions, Channel: in.ChannelType,
 		ReadVisibility: in.ReadVisibility, WriteVisibility: in.WriteVisibility, InternalOnly: in.InternalOnly}
@@ -234,87 +216,65 @@ func (s *Server) updateRoom(w http.ResponseWriter, r *http.Request, p room.Perso
 	}
 	changed, err := s.svc.Directory.Update(r.Context(), p.Actor(), pathID(r, "room"), c)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return s.showRoom(w, r, changed, http.StatusOK)
+	return s.showRoom(r, changed)
 }
 
-func (s *Server) deleteRoom(w http.ResponseWriter, r *http.Request, p room.Person) error {
-	if err := s.svc.Directory.Delete(r.Context(), p.Actor(), pathID(r, "room")); err != nil {
-		return err
-	}
-	return done(w, r)
+func (s *Server) deleteRoom(r *http.Request, p room.Person) (any, error) {
+	return done, s.svc.Directory.Delete(r.Context(), p.Actor(), pathID(r, "room"))
 }
 
-func (s *Server) archive(w http.ResponseWriter, r *http.Request, p room.Person) error {
+func (s *Server) archive(r *http.Request, p room.Person) (any, error) {
 	changed, err := s.svc.Directory.Archive(r.Context(), p.Actor(), pathID(r, "room"))
-	if err != nil {
-		return err
-	}
-	return roomhttp.Answer(w, r, roomOf(changed))
+	return roomOf(changed), err
 }
 
-func (s *Server) unarchive(w http.ResponseWriter, r *http.Request, p room.Person) error {
+func (s *Server) unarchive(r *http.Request, p room.Person) (any, error) {
 	changed, err := s.svc.Directory.Unarchive(r.Context(), p.Actor(), pathID(r, "room"))
-	if err != nil {
-		return err
-	}
-	return roomhttp.Answer(w, r, roomOf(changed))
+	return roomOf(changed), err
 }
 
 // addAgents brings agents into a room; those who are in it already stay as they are (rooms I).
-func (s *Server) addAgents(w http.ResponseWriter, r *http.Request, p room.Person) error {
+func (s *Server) addAgents(r *http.Request, p room.Person) (any, error) {
 	id := pathID(r, "room")
 	var in struct {
 		AgentIDs      *[]string `json:"agent_ids"`
 		JoinListeners []string  `json:"join_event_listeners"`
 	}
 	if err := roomhttp.Decode(r, &in); err != nil {
-		return err
+		return nil, err
 	}
 	ids, err := roomhttp.Need("agent_ids", in.AgentIDs)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	list, err := invitations(ids, nil, in.JoinListeners)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if _, err := s.svc.Directory.Invite(r.Context(), p.Actor(), id, list); err != nil {
-		return err
+		return nil, err
 	}
 	agents, _, err := s.svc.Directory.Members(r.Context(), id)
-	if err != nil {
-		return err
-	}
-	out := make([]member, len(agents))
-	for i, m := range agents {
-		out[i] = memberOf(m)
-	}
-	return roomhttp.Answer(w, r, map[string]any{"agents": out})
+	return map[string]any{"agents": each(agents, memberOf)}, err
 }
 
-func (s *Server) changeMember(w http.ResponseWriter, r *http.Request, p room.Person) error {
+func (s *Server) changeMember(r *http.Request, p room.Person) (any, error) {
 	var in struct {
 		JoinEvents *bool `json:"receives_join_events"`
 	}
 	if err := roomhttp.Decode(r, &in); err != nil {
-		return err
+		return nil, err
 	}
 	listening, err := roomhttp.Need("receives_join_events", in.JoinEvents)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	m, err := s.svc.Directory.SetListening(r.Context(), p.Actor(), pathID(r, "room"), pathID(r, "agent"), listening)
-	if err != nil {
-		return err
-	}
-	return roomhttp.Answer(w, r, memberOf(m))
+	return memberOf(m), err
 }
 
-func (s *Server) removeAgent(w http.ResponseWriter, r *http.Request, p room.Person) error {
-	if err := s.svc.Directory.Remove(r.Context(), p.Actor(), pathID(r, "room"), pathID(r, "agent")); err != nil {
-		return err
-	}
-	return done(w, r)
+func (s *Server) removeAgent(r *http.Request, p room.Person) (any, error) {
+	return done, s.svc.Directory.Remove(r.Context(), p.Actor(), pathID(r, "room"), pathID(r, "agent"))
 }
