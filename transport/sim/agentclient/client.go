@@ -4,6 +4,7 @@
 package agentclient
 
 import (
+	"cmp"
 	"crypto/tls"
 	"encoding/json"
 	"fmt"
@@ -70,10 +71,9 @@ func (e *CloseError) Error() string { return fmt.Sprintf("closed with %d %q", e.
 
 // StatusError is a long-poll request that the server refused.
 type StatusError struct {
-	Status     int
-	Code       string // "error" of the body, "" when it has none
-	RetryAfter string
-	Body       []byte
+	Status int
+	Code   string // "error" of the body, "" when it has none
+	Body   []byte
 }
 
 // Error names status and code.
@@ -104,11 +104,7 @@ func AppendEventBatch(dst []byte, events []Event) []byte {
 }
 
 func (e *Event) append(dst []byte) []byte {
-	data := e.Data
-	if data == "" {
-		data = "{}"
-	}
-	dst = append(append(dst, `{"data":`...), data...)
+	dst = append(append(dst, `{"data":`...), cmp.Or(e.Data, "{}")...)
 	dst = rawjson.AppendString(append(dst, `,"engine":`...), e.Engine)
 	dst = append(append(dst, `,"id":"`...), e.ID.String()...)
 	dst = rawjson.AppendString(append(dst, `","kind":`...), e.Kind)
@@ -141,7 +137,8 @@ type Command struct {
 	ClaimToken     *string         `json:"delivery_claim_token"`
 }
 
-func readCommand(f *agentwire.Frame) (Command, error) {
+// ReadCommand reads a command frame.
+func ReadCommand(f *agentwire.Frame) (Command, error) {
 	c := Command{ID: f.ID}
 	if err := json.Unmarshal(f.Payload.Raw(), &c); err != nil {
 		return Command{}, fmt.Errorf("command %s: %w", f.ID, err)

@@ -24,9 +24,8 @@ type Load struct {
 
 // Recorder collects what many sessions measured. Safe for concurrent use.
 type Recorder struct {
-	Acked      atomic.Int64 // events in acknowledged batches
-	Accepted   atomic.Int64 // of them, new to the server
-	Duplicates atomic.Int64
+	Acked    atomic.Int64 // events in acknowledged batches
+	Accepted atomic.Int64 // of them, new to the server
 
 	mu     sync.Mutex
 	waited *hdrhistogram.Histogram // microseconds from send to acknowledgement
@@ -159,7 +158,6 @@ func (l Load) readAcks(w *WS, rec *Recorder, mu *sync.Mutex, sent map[string]tim
 		rec.wait(time.Since(at))
 		rec.Acked.Add(ack.Received)
 		rec.Accepted.Add(ack.Accepted)
-		rec.Duplicates.Add(ack.Rejected)
 		<-slots
 	}
 }

@@ -14,7 +14,6 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/kit/rawjson"
 	"signalbox/appliance/kit/secret"
 	"signalbox/transport/agentwire"
 )
@@ -106,14 +105,8 @@ func (l *LP) Upload(ctx context.Context, frames ...Outgoing) (Upload, error) {
 
 // UploadRaw uploads frame texts as they are.
 func (l *LP) UploadRaw(ctx context.Context, frames ...string) (Upload, error) {
-	body := append([]byte(nil), `{"frames":[`...)
-	for i, f := range frames {
-		if i > 0 {
-			body = append(body, ',')
-		}
-		body = rawjson.AppendString(body, f)
-	}
-	return l.UploadBody(ctx, append(body, `]}`...))
+	body := agentwire.AppendStrings([]byte(`{"frames":`), frames)
+	return l.UploadBody(ctx, append(body, '}'))
 }
 
 // UploadBody posts a body as it is.
@@ -166,7 +159,7 @@ func (l *LP) verify(text string) (Command, error) {
 	if err := l.verifier.Verify(&f, l.cfg.now()); err != nil {
 		return Command{}, err
 	}
-	return readCommand(&f)
+	return ReadCommand(&f)
 }
 
 func (l *LP) get(ctx context.Context, wait time.Duration, limit int) (http.Header, []byte, error) {
@@ -210,7 +203,7 @@ func (l *LP) do(req *http.Request) (http.Header, []byte, error) {
 const maxErrorBody = 4 << 10
 
 func statusError(resp *http.Response) error {
-	e := &StatusError{Status: resp.StatusCode, RetryAfter: resp.Header.Get("Retry-After")}
+	e := &StatusError{Status: resp.StatusCode}
 	e.Body, _ = io.ReadAll(io.LimitReader(resp.Body, maxErrorBody)) // what came is what there is
 	var body struct {
 		Error string `json:"error"`

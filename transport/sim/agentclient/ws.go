@@ -1,6 +1,7 @@
 package agentclient
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -16,6 +17,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/gorilla/websocket"
 
+	"signalbox/appliance/kit/optional"
 	"signalbox/transport/agentwire"
 )
 
@@ -97,14 +99,8 @@ func (w *WS) AwaitAck() error {
 // HelloFrame is the hello that DialWS sends.
 func (c *Config) HelloFrame() []byte {
 	h := agentwire.Hello{ID: "hello_" + strings.ReplaceAll(uuid.NewString(), "-", "")[:16], ProtocolVersion: agentwire.ProtocolVersion,
-		AgentVersion: c.AgentVersion, Framework: "bare", Engines: c.Engines, Schedulers: c.Schedulers,
-		Capabilities: c.Capabilities, RuntimeFeatures: c.Features, WorkerPID: c.WorkerPID}
-	if h.AgentVersion == "" {
-		h.AgentVersion = "1.13.0"
-	}
-	if c.WorkerID != "" {
-		h.WorkerID = &c.WorkerID
-	}
+		AgentVersion: cmp.Or(c.AgentVersion, "1.13.0"), Framework: "bare", Engines: c.Engines, Schedulers: c.Schedulers,
+		Capabilities: c.Capabilities, RuntimeFeatures: c.Features, WorkerID: optional.Of(c.WorkerID), WorkerPID: c.WorkerPID}
 	return agentwire.AppendHello(nil, &h)
 }
 
@@ -210,9 +206,6 @@ func ReadAck(f *agentwire.Frame) Ack {
 	a.Rejected, _ = f.Payload.Get("rejected").Int64()
 	return a
 }
-
-// ReadCommand reads a command frame.
-func ReadCommand(f *agentwire.Frame) (Command, error) { return readCommand(f) }
 
 // Deadline bounds the next reads and writes; the zero time lifts the bound.
 func (w *WS) Deadline(t time.Time) {

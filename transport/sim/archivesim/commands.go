@@ -18,12 +18,10 @@ import (
 func (d *Daemon) command(c *pb.Command) error {
 	at := time.Now()
 	ack, then := d.decide(c)
-	e := d.envelope("")
-	e.Payload = &pb.Envelope_CommandAck{CommandAck: ack}
 	if c.GetExecuteStep() != nil && ack.GetStatus() == pb.AckStatus_ACK_STATUS_ACCEPTED {
 		d.o.Recorder.begun(c.GetJobId(), at)
 	}
-	if err := d.conn.Send(d.ctx, e, daemon.Urgent); err != nil {
+	if err := d.send(daemon.Urgent, &pb.Envelope{Payload: &pb.Envelope_CommandAck{CommandAck: ack}}); err != nil {
 		return err
 	}
 	if ack.GetStatus() == pb.AckStatus_ACK_STATUS_ACCEPTED {
@@ -144,9 +142,7 @@ func (d *Daemon) routed(c *pb.Command) func() error {
 	}
 	side.updates = append(side.updates, u)
 	return func() error {
-		e := d.envelope("")
-		e.Payload = &pb.Envelope_RouteUpdate{RouteUpdate: u}
-		return d.conn.Send(d.ctx, e, daemon.Bulk)
+		return d.send(daemon.Bulk, &pb.Envelope{Payload: &pb.Envelope_RouteUpdate{RouteUpdate: u}})
 	}
 }
 

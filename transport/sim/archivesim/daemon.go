@@ -70,7 +70,7 @@ func Connect(ctx context.Context, o Options) (*Daemon, error) {
 	}
 	offer := valid.DefaultLimits()
 	offer.MaxActiveCursors = valid.MaxActiveCursors
-	e := d.envelope("")
+	e := d.stamp(&pb.Envelope{})
 	e.Payload = &pb.Envelope_RegisterRequest{RegisterRequest: &pb.RegisterRequest{ProtocolVersion: version(), ClientId: d.id,
 		ClientName: o.Name, Role: pb.ClientRole_CLIENT_ROLE_SOURCE_AND_TARGET, ConnectionInstanceId: uuid.NewString(),
 		Capabilities: []string{archive.CapRouteSharedDirectory, archive.CapRouteProvisioning, archive.CapHardlink,
@@ -125,9 +125,15 @@ func version() *pb.ProtocolVersion {
 	return &pb.ProtocolVersion{Major: archive.Major, Minor: archive.Minor}
 }
 
-func (d *Daemon) envelope(correlation string) *pb.Envelope {
-	return &pb.Envelope{EnvelopeId: uuid.NewString(), Version: version(), SentAt: timestamppb.Now(), ClientId: d.id,
-		ConnectionGeneration: d.generation, CorrelationId: correlation}
+// stamp gives an envelope all but its payload.
+func (d *Daemon) stamp(e *pb.Envelope) *pb.Envelope {
+	e.EnvelopeId, e.Version, e.SentAt = uuid.NewString(), version(), timestamppb.Now()
+	e.ClientId, e.ConnectionGeneration = d.id, d.generation
+	return e
+}
+
+func (d *Daemon) send(lane daemon.Lane, e *pb.Envelope) error {
+	return d.conn.Send(d.ctx, d.stamp(e), lane)
 }
 
 // read handles what control sends.
@@ -163,9 +169,8 @@ func (d *Daemon) beat(every time.Duration) error {
 		case <-d.ctx.Done():
 			return nil
 		}
-		e := d.envelope("")
-		e.Payload = &pb.Envelope_Heartbeat{Heartbeat: &pb.Heartbeat{Sequence: n, SentAt: timestamppb.Now()}}
-		if err := d.conn.Send(d.ctx, e, daemon.Urgent); err != nil {
+		beat := &pb.Heartbeat{Sequence: n, SentAt: timestamppb.Now()}
+		if err := d.send(daemon.Urgent, &pb.Envelope{Payload: &pb.Envelope_Heartbeat{Heartbeat: beat}}); err != nil {
 			return err
 		}
 	}

@@ -31,9 +31,7 @@ func (d *Daemon) answer(command string, q *pb.InventoryQuery) error {
 		fill(c)
 		index++
 		d.o.Recorder.EntryBytes.Add(int64(proto.Size(c)))
-		e := d.envelope("")
-		e.Payload = &pb.Envelope_InventoryChunk{InventoryChunk: c}
-		return d.conn.Send(d.ctx, e, daemon.Bulk)
+		return d.send(daemon.Bulk, &pb.Envelope{Payload: &pb.Envelope_InventoryChunk{InventoryChunk: c}})
 	}
 	l, refused := d.list(q)
 	first := 0

@@ -160,9 +160,7 @@ func (d *Daemon) emit(ctx context.Context, j *job, c *pb.Command, kind pb.JobEve
 	}
 	d.o.Recorder.Sent.Add(1)
 	d.o.Recorder.EventBytes.Add(int64(proto.Size(event)))
-	e := d.envelope("")
-	e.Payload = &pb.Envelope_JobEvent{JobEvent: event}
-	return d.conn.Send(d.ctx, e, daemon.Bulk)
+	return d.send(daemon.Bulk, &pb.Envelope{Payload: &pb.Envelope_JobEvent{JobEvent: event}})
 }
 
 // next makes an event and moves the cursor; nil when ctx has ended. It looks under the lock, for a cancel changes the cursor's

@@ -1,6 +1,7 @@
 package roomclient
 
 import (
+	"cmp"
 	"crypto/tls"
 	"maps"
 	"net/http"
@@ -37,12 +38,7 @@ type Config struct {
 
 func (c *Config) base() string { return strings.TrimRight(c.Endpoint, "/") }
 
-func (c *Config) client() *http.Client {
-	if c.HTTP != nil {
-		return c.HTTP
-	}
-	return http.DefaultClient
-}
+func (c *Config) client() *http.Client { return cmp.Or(c.HTTP, http.DefaultClient) }
 
 func (c *Config) clock() clock.Clock {
 	if c.Clock != nil {

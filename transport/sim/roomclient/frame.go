@@ -117,7 +117,17 @@ func (r *Refused) Message() string {
 	if r == nil {
 		return ""
 	}
-	return messageOf(r.Detail)
+	var text string
+	if json.Unmarshal(r.Detail, &text) == nil {
+		return text
+	}
+	var object struct {
+		Message string `json:"message"`
+	}
+	if json.Unmarshal(r.Detail, &object) == nil && object.Message != "" {
+		return object.Message
+	}
+	return string(r.Detail)
 }
 
 func codeOf(detail json.RawMessage) string {
@@ -126,20 +136,6 @@ func codeOf(detail json.RawMessage) string {
 	}
 	_ = json.Unmarshal(detail, &object)
 	return object.Code
-}
-
-func messageOf(detail json.RawMessage) string {
-	var text string
-	if json.Unmarshal(detail, &text) == nil {
-		return text
-	}
-	var object struct {
-		Message string `json:"message"`
-	}
-	if json.Unmarshal(detail, &object) == nil && object.Message != "" {
-		return object.Message
-	}
-	return string(detail)
 }
 
 // Closed is how a stream ended. Exactly what was seen is set.

@@ -21,9 +21,7 @@ const (
 	HeaderSession    = "X-Switch-Session-Id"
 )
 
-func (c *Config) agentURL(path string) string {
-	return c.base() + "/agents/" + c.AgentID.String() + path
-}
+func (c *Config) agentPath(rest string) string { return "/agents/" + c.AgentID.String() + rest }
 
 // BeatRequest is the body of a beat (rooms G.2).
 type BeatRequest struct {
@@ -151,7 +149,7 @@ func (c *Config) Operations(ctx context.Context) (map[string]Operation, error) {
 	var out struct {
 		Operations map[string]Operation `json:"operations"`
 	}
-	return out.Operations, c.do(ctx, http.MethodGet, c.agentURL("/ops"), nil, nil, &out)
+	return out.Operations, c.Do(ctx, http.MethodGet, c.agentPath("/ops"), nil, nil, &out)
 }
 
 // Do sends a request below the endpoint with the agent's key. body and out may be nil; body is sent as JSON unless it is
@@ -164,27 +162,13 @@ func (c *Config) Do(ctx context.Context, method, path string, body any, h http.H
 			return err
 		}
 	}
-	return c.do(ctx, method, c.base()+path, raw, h, out)
-}
-
-func (c *Config) post(ctx context.Context, path string, body any, h http.Header, out any) error {
-	raw, err := json.Marshal(body)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, sideTimeout)
-	defer cancel()
-	return c.do(ctx, http.MethodPost, c.agentURL(path), raw, h, out)
-}
-
-func (c *Config) do(ctx context.Context, method, target string, body []byte, h http.Header, out any) error {
-	req, err := http.NewRequestWithContext(ctx, method, target, bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, method, c.base()+path, bytes.NewReader(raw))
 	if err != nil {
 		return err
 	}
 	req.Header = c.header()
 	maps.Copy(req.Header, h)
-	if body != nil && req.Header.Get("Content-Type") == "" {
+	if raw != nil && req.Header.Get("Content-Type") == "" {
 		req.Header.Set("Content-Type", "application/json")
 	}
 	resp, err := c.client().Do(req)
@@ -206,4 +190,11 @@ func (c *Config) do(ctx context.Context, method, target string, body []byte, h h
 		return fmt.Errorf("%s %s: answer: %w", method, req.URL.Path, err)
 	}
 	return nil
+}
+
+// post makes a request beside the stream.
+func (c *Config) post(ctx context.Context, path string, body any, h http.Header, out any) error {
+	ctx, cancel := context.WithTimeout(ctx, sideTimeout)
+	defer cancel()
+	return c.Do(ctx, http.MethodPost, c.agentPath(path), body, h, out)
 }

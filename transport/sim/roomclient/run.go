@@ -37,21 +37,18 @@ type Handler struct {
 	Connected func(State)
 	// Event handles a domain event; afterwards it counts as processed. Gap likewise. An error ends the stream, and the
 	// client comes back for it.
-	Event    func(context.Context, Frame) error
-	Gap      func(context.Context, Gap) error
-	Changed  func(Changed)
-	Released func(Released)
+	Event func(context.Context, Frame) error
+	Gap   func(context.Context, Gap) error
 	// Ended follows the end of every stream, and every open that failed.
 	Ended func(Ending)
 }
 
 // Ending is how one stream ended and what the client does next.
 type Ending struct {
-	Transport Transport
-	Closed    Closed
-	Stop      string   // why the client gives up; "" when it comes back
-	Dropped   []string // rooms that cannot be served and are not asked for any more
-	Pause     time.Duration
+	Closed  Closed
+	Stop    string   // why the client gives up; "" when it comes back
+	Dropped []string // rooms that cannot be served and are not asked for any more
+	Pause   time.Duration
 }
 
 // Client is a whole client of revision 8 (rooms J): it opens the socket, falls back to SSE, resumes, and gives up when it must.
@@ -144,8 +141,7 @@ func (c *Client) next() Open {
 	o := c.Open
 	o.Rooms, o.ExpectedGeneration, o.StartFrom = slices.Clone(c.rooms), c.gen, nil
 	if c.cursor > 0 || c.saved {
-		at := c.cursor
-		o.StartFrom = &at
+		o.StartFrom = new(c.cursor)
 	}
 	return o
 }
@@ -153,13 +149,13 @@ func (c *Client) next() Open {
 // once opens a stream and follows it to its end.
 func (c *Client) once(ctx context.Context) Ending {
 	o := c.next()
-	s, t, err := c.dial(ctx, o)
+	s, err := c.dial(ctx, o)
 	if err != nil {
 		var closed *Closed
 		if !errors.As(err, &closed) {
 			closed = &Closed{Err: err}
 		}
-		return Ending{Transport: t, Closed: *closed}
+		return Ending{Closed: *closed}
 	}
 	c.mu.Lock()
 	c.stream = s
@@ -171,21 +167,17 @@ func (c *Client) once(ctx context.Context) Ending {
 	c.mu.Lock()
 	c.stream = nil
 	c.mu.Unlock()
-	return Ending{Transport: t, Closed: closed}
+	return Ending{Closed: closed}
 }
 
 // dial opens the socket, and at once SSE when that does not open (rooms J.2).
-func (c *Client) dial(ctx context.Context, o Open) (*Stream, Transport, error) {
+func (c *Client) dial(ctx context.Context, o Open) (*Stream, error) {
 	c.mu.Lock()
 	sse := c.sse || c.SSEOnly
 	c.mu.Unlock()
 	if !sse {
-		s, err := Dial(ctx, &c.Config, o)
-		if err == nil {
-			return s, WebSocket, nil
-		}
-		if ctx.Err() != nil {
-			return nil, WebSocket, err
+		if s, err := Dial(ctx, &c.Config, o); err == nil || ctx.Err() != nil {
+			return s, err
 		}
 	}
 	if o.StartFrom != nil && *o.StartFrom > 0 {
@@ -198,11 +190,10 @@ func (c *Client) dial(ctx context.Context, o Open) (*Stream, Transport, error) {
 		c.sse = false
 		c.mu.Unlock()
 		if sse { // straight to the socket (rooms G.1)
-			s, err = Dial(ctx, &c.Config, o)
-			return s, WebSocket, err
+			return Dial(ctx, &c.Config, o)
 		}
 	}
-	return s, SSE, err
+	return s, err
 }
 
 // follow handles frames until the stream ends (rooms J.3).
@@ -243,16 +234,6 @@ func (c *Client) handle(ctx context.Context, s *Stream, f Frame) error {
 	case FrameChanged:
 		return with(f, func(ch Changed) error {
 			c.adopt(ch.Rooms)
-			if c.Handler.Changed != nil {
-				c.Handler.Changed(ch)
-			}
-			return nil
-		})
-	case FrameReleased:
-		return with(f, func(r Released) error {
-			if c.Handler.Released != nil {
-				c.Handler.Released(r)
-			}
 			return nil
 		})
 	}

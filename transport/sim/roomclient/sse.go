@@ -28,7 +28,7 @@ const (
 )
 
 // EventsURL is where the SSE stream is opened (rooms G.1).
-func (c *Config) EventsURL(o *Open) string { return c.agentURL("/events?" + o.Query()) }
+func (c *Config) EventsURL(o *Open) string { return c.base() + c.agentPath("/events?"+o.Query()) }
 
 // DialSSE opens the stream of Server-Sent Events. It beats from the connection_state on, every 2 s (rooms J.6). An error is a
 // *Closed, with the refusal when there was an answer.

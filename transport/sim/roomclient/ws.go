@@ -24,7 +24,7 @@ var writeBuffers = &sync.Pool{}
 
 // SocketURL is where the stream is opened.
 func (c *Config) SocketURL(o *Open) string {
-	return "ws" + strings.TrimPrefix(c.base(), "http") + "/agents/" + c.AgentID.String() + "/connection/ws?" + o.Query()
+	return "ws" + strings.TrimPrefix(c.base(), "http") + c.agentPath("/connection/ws?"+o.Query())
 }
 
 // Dial opens the WebSocket. Refusals come afterwards, as a frame and a close code (rooms B.3); an error is a *Closed of a
@@ -42,9 +42,8 @@ func Dial(ctx context.Context, cfg *Config, o Open) (*Stream, error) {
 		return nil, &Closed{Err: fmt.Errorf("connect: %w", err)}
 	}
 	s := newStream(cfg, o, WebSocket)
-	var writing sync.Mutex
 	s.cut = func() { _ = conn.Close() }
-	s.answer = pongs(conn, &writing)
+	s.answer = pongs(conn)
 	s.flush = roundTrips(conn, s.done)
 	go s.readSocket(conn)
 	return s, nil
@@ -73,7 +72,8 @@ func roundTrips(conn *websocket.Conn, done <-chan struct{}) func(context.Context
 }
 
 // pongs returns the function that sends one.
-func pongs(conn *websocket.Conn, writing *sync.Mutex) func(int64) error {
+func pongs(conn *websocket.Conn) func(int64) error {
+	var writing sync.Mutex
 	return func(cursor int64) error {
 		frame := append(strconv.AppendInt([]byte(`{"type":"pong","cursor":`), cursor, 10), '}')
 		writing.Lock()

@@ -145,9 +145,7 @@ func (t *trial) placing() {
 			rooms      []string
 		}{{map[string]string{"s1": a, "s2": b}, []string{a, b}}, {map[string]string{"s1": b}, []string{b}}} {
 			out, err := place(step.placements)
-			if err != nil {
-				t.answeredInstead("F.6", "placements", err)
-			}
+			t.granted("F.6", "placements", err)
 			t.check(same(out.Rooms, step.rooms), "F.6", "%s: after %d placements the rooms are %v, want %v", what,
 				len(step.placements), out.Rooms, step.rooms)
 			t.check(len(out.Placements) == len(step.placements) && out.Placements["s1"] == step.placements["s1"], "F.6",
@@ -163,9 +161,8 @@ func (t *trial) placing() {
 		}
 		t.check(same(t.claims(s), []string{b}), "F.6", "%s: a refused update changed the claims", what)
 		s.quiet("F.6", "after refused updates")
-		if _, err := place(map[string]string{}); err != nil {
-			t.answeredInstead("F.6", "empty placements", err)
-		}
+		_, err = place(map[string]string{})
+		t.granted("F.6", "empty placements", err)
 		s.changed("F.6")
 		s.Drop()
 	}

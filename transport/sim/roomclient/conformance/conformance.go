@@ -2,9 +2,7 @@ package conformance
 
 import (
 	"context"
-	"crypto/rand"
 	"crypto/tls"
-	"encoding/hex"
 	"fmt"
 	"net/http"
 	"slices"
@@ -63,9 +61,8 @@ type Result struct {
 	// Rule is the section that was broken, "" when the vector could not be brought to its end.
 	Rule string `json:"rule,omitempty"`
 	// Detail is what was seen, why it was skipped, or what was left out.
-	Detail  string        `json:"detail,omitempty"`
-	Seconds float64       `json:"seconds"`
-	Took    time.Duration `json:"-"`
+	Detail  string  `json:"detail,omitempty"`
+	Seconds float64 `json:"seconds"`
 }
 
 // Report is what came of a run.
@@ -98,21 +95,13 @@ type Vector struct {
 // Vectors are all acceptance vectors, in order.
 func Vectors() []Vector { return slices.Clone(vectors) }
 
-// Numbers that are no vectors, of those given.
-func unknown(only []int) (bad []int) {
-	for _, n := range only {
-		if n < 1 || n > len(vectors) {
-			bad = append(bad, n)
-		}
-	}
-	return bad
-}
-
 // Run replays the vectors. An error means that nothing could be replayed: the server does not answer, or the keys do not
 // do. What was made is taken away again, also when ctx ends.
 func Run(ctx context.Context, o Options) (Report, error) {
-	if bad := unknown(o.Only); len(bad) > 0 {
-		return Report{}, fmt.Errorf("there is no vector %d: they are numbered 1 to %d", bad[0], len(vectors))
+	for _, n := range o.Only {
+		if n < 1 || n > len(vectors) {
+			return Report{}, fmt.Errorf("there is no vector %d: they are numbered 1 to %d", n, len(vectors))
+		}
 	}
 	if o.Timeout <= 0 {
 		o.Timeout = DefaultTimeout
@@ -120,7 +109,7 @@ func Run(ctx context.Context, o Options) (Report, error) {
 	if o.Clock == nil {
 		o.Clock = clock.System()
 	}
-	r := &runner{opts: o, tag: tag()}
+	r := &runner{opts: o, tag: uuid.NewString()[:8]}
 	var report Report
 	err := r.setUp(ctx)
 	if err == nil {
@@ -141,11 +130,4 @@ func Run(ctx context.Context, o Options) (Report, error) {
 	}
 	report.Left = r.cleanUp(context.WithoutCancel(ctx))
 	return report, err
-}
-
-// tag keeps the names of one run apart from those of others.
-func tag() string {
-	var b [4]byte
-	_, _ = rand.Read(b[:])
-	return hex.EncodeToString(b[:])
 }

@@ -85,9 +85,7 @@ func (t *trial) mcpRuntime() {
 		t.note("this server has removed SSE, which the runtime needs: the socket was asked")
 	}
 	ops, err := t.a.Operations(t.ctx)
-	if err != nil {
-		t.answeredInstead("H.1", "list of operations", err)
-	}
+	t.granted("H.1", "list of operations", err)
 	for _, name := range core {
 		_, there := ops[name]
 		t.check(there, "H.3", "there is no operation %s", name)
@@ -109,9 +107,7 @@ func (t *trial) mcpRuntime() {
 	}
 	unsubscribed, err := t.a.Unsubscribe(t.ctx, roomclient.ClaimRequest{ConnectionID: id, RoomID: old,
 		Generation: &s.state.Generation})
-	if err != nil {
-		t.answeredInstead("F.5", "unsubscribe from the room before, which is left already", err)
-	}
+	t.granted("F.5", "unsubscribe from the room before, which is left already", err)
 	t.check(same(unsubscribed.Rooms, []string{roomID}), "F.5", "afterwards the rooms are %v", unsubscribed.Rooms)
 	t.posts(id, roomID)
 	body := "@" + t.a.name + " hello"
@@ -123,10 +119,9 @@ func (t *trial) mcpRuntime() {
 	} else {
 		t.note("agent is owner-only: that the message is addressed was not asked")
 	}
-	if err := t.a.Do(t.ctx, http.MethodPost, "/agents/"+t.a.id()+"/typing", map[string]any{"room_id": roomID,
-		"is_typing": true}, nil, nil); err != nil {
-		t.answeredInstead("H.8", "typing", err)
-	}
+	err = t.a.Do(t.ctx, http.MethodPost, "/agents/"+t.a.id()+"/typing", map[string]any{"room_id": roomID,
+		"is_typing": true}, nil, nil)
+	t.granted("H.8", "typing", err)
 	s.message("E.2", "end")
 }
 

@@ -65,9 +65,7 @@ func (t *trial) olderCursor() {
 		s.quiet("C.6", "a stream whose pongs carry an older cursor")
 	}
 	out, err := t.a.Beat(t.ctx, roomclient.BeatRequest{ConnectionID: s.Open.ConnectionID, Generation: &s.state.Generation})
-	if err != nil {
-		t.answeredInstead("G.2", "beat", err)
-	}
+	t.granted("G.2", "beat", err)
 	t.check(out.Cursor >= second, "C.6", "a report of 0 moved the read cursor to %d, behind %d", out.Cursor, second)
 	s.Processed(first)
 	s.Processed(second)

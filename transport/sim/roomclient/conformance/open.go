@@ -177,8 +177,8 @@ func (t *trial) removedSSE() {
 	var d struct {
 		Detail struct{ Code, Message string }
 	}
-	t.check(json.Unmarshal(t.removed.refused.Body, &d) == nil && d.Detail.Code == "transport_removed", "G.1",
-		"a removed stream answers 410 with %s", short(t.removed.refused.Body))
+	t.check(json.Unmarshal(t.removed.Body, &d) == nil && d.Detail.Code == "transport_removed", "G.1",
+		"a removed stream answers 410 with %s", short(t.removed.Body))
 	c := t.ending(roomclient.DialSSE, t.a, t.named(""), "G.1", "a stream over SSE")
 	t.check(c.Refused.Status == http.StatusGone && c.Refused.Code() == "transport_removed", "G.1", "a stream over SSE: %v", c)
 	s := t.ws(t.a, t.named(c.Refused.Code()+t.tag))

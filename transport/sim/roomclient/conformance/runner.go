@@ -16,8 +16,7 @@ import (
 // agent is one of the agents of a run.
 type agent struct {
 	roomclient.Config
-	name  string
-	fresh bool // made here
+	name string
 }
 
 func (a *agent) id() string { return a.AgentID.String() }
@@ -25,27 +24,21 @@ func (a *agent) id() string { return a.AgentID.String() }
 // runner is one run.
 type runner struct {
 	opts    Options
-	tag     string
-	made    int // agents and rooms, for their names
+	tag     string // keeps the names of one run apart from those of others
+	made    int    // agents and rooms, for their names
 	a, b    *agent
 	agents  []*agent
 	rooms   []madeRoom
-	sse     bool      // the server streams over HTTP
-	removed *answered // what it says when it does not
-	policy  policy
-	lapses  time.Time // when the last connection that could not be closed has lapsed
+	sse     bool                    // the server streams over HTTP
+	removed *roomclient.StatusError // what it says when it does not
+	isOpen  *bool                   // b may address a; nil until it was asked
+	lapses  time.Time               // when the last connection that could not be closed has lapsed
 }
 
 // madeRoom is a room and the agent that made it.
 type madeRoom struct {
 	by *agent
 	id string
-}
-
-// policy is whether b may address a.
-type policy struct {
-	asked, open bool
-	why         string
 }
 
 func (r *runner) config(id uuid.UUID, key secret.Text) roomclient.Config {
@@ -76,19 +69,21 @@ func (r *runner) setUp(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	got, err := r.a.events(ctx)
-	if err != nil {
+	// Every server refuses a stream without a connection id.
+	err = r.a.Do(ctx, http.MethodGet, "/agents/"+r.a.id()+"/events", nil, http.Header{"Accept": {"text/event-stream"}}, nil)
+	refused, isRefused := errors.AsType[*roomclient.StatusError](err)
+	if err != nil && !isRefused {
 		return err
 	}
-	if r.sse = got.status != http.StatusGone; !r.sse {
-		r.removed = got
+	if r.sse = !isRefused || refused.Status != http.StatusGone; !r.sse {
+		r.removed = refused
 	}
 	return nil
 }
 
 // register makes an agent that everybody may address, on servers that know how (rooms A.3).
 func (r *runner) register(ctx context.Context, suffix string) (*agent, error) {
-	a := &agent{Config: r.config(uuid.Nil, r.opts.Key), name: "conformance-" + r.tag + "-" + suffix, fresh: true}
+	a := &agent{Config: r.config(uuid.Nil, r.opts.Key), name: "conformance-" + r.tag + "-" + suffix}
 	var out struct {
 		ID  uuid.UUID `json:"id"`
 		Key string    `json:"api_key"`
@@ -123,30 +118,6 @@ func (r *runner) known(ctx context.Context, x Agent) (*agent, error) {
 	}
 	a.name = detail.Name
 	return a, nil
-}
-
-// answered is an HTTP answer whose status is not judged.
-type answered struct {
-	status  int
-	refused *roomclient.StatusError // nil for 2xx
-}
-
-// events asks for the stream without a connection id, which every server refuses.
-func (a *agent) events(ctx context.Context) (*answered, error) {
-	h := http.Header{"Accept": {"text/event-stream"}}
-	return a.ask(ctx, http.MethodGet, "/agents/"+a.id()+"/events", nil, h)
-}
-
-func (a *agent) ask(ctx context.Context, method, path string, body any, h http.Header) (*answered, error) {
-	err := a.Do(ctx, method, path, body, h, nil)
-	var refused *roomclient.StatusError
-	switch {
-	case errors.As(err, &refused):
-		return &answered{refused.Status, refused}, nil
-	case err != nil:
-		return nil, err
-	}
-	return &answered{status: http.StatusOK}, nil
 }
 
 // newRoom makes a room with the agents in it.
@@ -200,8 +171,7 @@ func (r *runner) replay(ctx context.Context, v *Vector) Result {
 	t := &trial{runner: r, ctx: ctx}
 	verdict := t.play(v.run)
 	t.close()
-	out.Took = time.Since(began)
-	out.Seconds = out.Took.Seconds()
+	out.Seconds = time.Since(began).Seconds()
 	out.Outcome, out.Rule, out.Detail = verdict.outcome, verdict.rule, verdict.text
 	return out
 }

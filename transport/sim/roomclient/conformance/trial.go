@@ -149,17 +149,17 @@ func (t *trial) post(who *agent, roomID, body string) error {
 		"content": body}, nil, nil)
 }
 
-// needOpen skips the vector when b may not address a, and says why.
+// needOpen skips the vector when b may not address a.
 func (t *trial) needOpen() {
 	if !t.mayAddress() {
-		t.skip(t.policy.why)
+		t.skip("agent is owner-only")
 	}
 }
 
 // mayAddress asks the server whether b may address a (rooms H.3): a may be open to its owner alone (rooms D.8).
 func (t *trial) mayAddress() bool {
-	if t.policy.asked {
-		return t.policy.open
+	if t.isOpen != nil {
+		return *t.isOpen
 	}
 	roomID := t.room()
 	s := t.ws(t.b, t.named(""))
@@ -169,22 +169,24 @@ func (t *trial) mayAddress() bool {
 	}
 	t.op(t.b, s.Open.ConnectionID, "send_targeted_message", map[string]any{"body": "may I?",
 		"target_names": []string{t.a.name}}, &out)
-	t.policy = policy{asked: true, open: out.Statuses[t.a.name] != "not_permitted", why: "agent is owner-only"}
-	return t.policy.open
+	t.isOpen = new(out.Statuses[t.a.name] != "not_permitted")
+	return *t.isOpen
 }
 
 // op calls an operation that must succeed.
 func (t *trial) op(by *agent, connectionID, name string, args, result any) {
-	if err := by.Op(t.ctx, roomclient.Caller{ConnectionID: connectionID}, name, args, result); err != nil {
-		t.answeredInstead("H.1", "operation "+name, err)
-	}
+	err := by.Op(t.ctx, roomclient.Caller{ConnectionID: connectionID}, name, args, result)
+	t.granted("H.1", "operation "+name, err)
 }
 
-func (t *trial) answeredInstead(rule, what string, err error) {
+// granted ends the vector unless the request succeeded. A refusal breaks the rule.
+func (t *trial) granted(rule, what string, err error) {
 	if _, ok := errors.AsType[*roomclient.StatusError](err); ok {
 		t.fail(rule, "%s: %v", what, err)
 	}
-	t.broken(what, err)
+	if err != nil {
+		t.broken(what, err)
+	}
 }
 
 // statusOf is the refusal of a request; it must have the status.
@@ -208,9 +210,7 @@ func (t *trial) subscribe(s *stream, roomID string, takeover bool) (roomclient.C
 // claim subscribes, which must succeed.
 func (t *trial) claim(s *stream, roomID string, takeover bool) roomclient.ClaimAnswer {
 	out, err := t.subscribe(s, roomID, takeover)
-	if err != nil {
-		t.answeredInstead("F.4", "subscribe", err)
-	}
+	t.granted("F.4", "subscribe", err)
 	return out
 }
 
@@ -218,9 +218,7 @@ func (t *trial) claim(s *stream, roomID string, takeover bool) roomclient.ClaimA
 func (t *trial) claims(s *stream) []string {
 	out, err := s.by.Beat(t.ctx, roomclient.BeatRequest{ConnectionID: s.Open.ConnectionID, Cursor: s.Cursor(),
 		Generation: &s.state.Generation})
-	if err != nil {
-		t.answeredInstead("G.2", "beat of a stream that is open", err)
-	}
+	t.granted("G.2", "beat of a stream that is open", err)
 	return out.Rooms
 }
 
@@ -261,10 +259,7 @@ func (t *trial) each(n int, fn func(i int) error) error {
 
 // same compares two lists of rooms in any order.
 func same(got, want []string) bool {
-	got, want = slices.Clone(got), slices.Clone(want)
-	slices.Sort(got)
-	slices.Sort(want)
-	return slices.Equal(got, want)
+	return slices.Equal(slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(want)))
 }
 
 func short(b []byte) string {
