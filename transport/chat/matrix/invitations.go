@@ -2,6 +2,8 @@ package matrix
 
 import (
 	"context"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/loop"
 	"slices"
 	"time"
 )
@@ -30,10 +32,7 @@ func (r receiver) declineDirectChats(ctx context.Context, paired []string) {
 		resp, err := r.syncRooms(ctx, filter, since, pollTime)
 		if err != nil {
 			since = "" // the homeserver may no longer know it
-			select {
-			case <-time.After(invitationPause):
-			case <-ctx.Done():
-			}
+			loop.Sleep(ctx, clock.System(), invitationPause)
 			continue
 		}
 		for id, invited := range resp.Rooms.Invite {

@@ -13,6 +13,8 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/room/bridge/chat"
 )
 
@@ -91,12 +93,7 @@ func waitOutRateLimits(ctx context.Context, try func() error) error {
 	for {
 		err := try()
 		limit, ok := errors.AsType[*chat.RateLimitError](err)
-		if !ok {
-			return err
-		}
-		select {
-		case <-time.After(limit.RetryAfter):
-		case <-ctx.Done():
+		if !ok || !loop.Sleep(ctx, clock.System(), limit.RetryAfter) {
 			return err
 		}
 	}

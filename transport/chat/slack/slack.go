@@ -28,7 +28,6 @@ const (
 type Options struct {
 	URL                string // empty: Slack's own
 	BotToken, AppToken string
-	Client             *http.Client
 }
 
 // Service implements chat.Service.
@@ -73,9 +72,8 @@ func New(o Options) (*Service, error) {
 	if match != nil {
 		s.appID = match[1]
 	}
-	transport := cmp.Or(o.Client, http.DefaultClient).Transport
-	s.transfers = &http.Client{Transport: transport, Timeout: transferTimeout, CheckRedirect: s.checkRedirect}
-	s.calls = &http.Client{Transport: transport, Timeout: callTimeout, CheckRedirect: refuseRedirect}
+	s.transfers = &http.Client{Timeout: transferTimeout, CheckRedirect: s.checkRedirect}
+	s.calls = &http.Client{Timeout: callTimeout, CheckRedirect: refuseRedirect}
 	return s, nil
 }
 

@@ -69,14 +69,6 @@ func (s *Service) dial(ctx context.Context) (*websocket.Conn, error) {
 		return nil, err
 	}
 	dialer := websocket.Dialer{Proxy: http.ProxyFromEnvironment, HandshakeTimeout: callTimeout}
-	if transport, ok := s.transfers.Transport.(*http.Transport); ok {
-		dialer.Proxy = transport.Proxy
-		dialer.NetDialContext = transport.DialContext
-		dialer.TLSClientConfig = transport.TLSClientConfig.Clone()
-	}
-	if dialer.TLSClientConfig != nil {
-		dialer.TLSClientConfig.NextProtos = nil // the transport may have added HTTP/2
-	}
 	socket, _, err := dialer.DialContext(ctx, address, nil)
 	if err != nil {
 		return nil, unreachable(err)
