@@ -161,12 +161,8 @@ func (d *Directory) ListRevokedAPIKeys(ctx context.Context, who Principal) ([]AP
 }
 
 // APIKey finds a key, revoked or not. NotFound for one that the principal may not see.
-func (d *Directory) APIKey(ctx context.Context, who Principal, id uuid.UUID) (k APIKey, err error) {
-	err = d.st.View(ctx, func(tx store.Reader) (err error) {
-		k, err = who.managedKey(tx, id, false)
-		return err
-	})
-	return k, err
+func (d *Directory) APIKey(ctx context.Context, who Principal, id uuid.UUID) (APIKey, error) {
+	return store.Get(ctx, d.st, func(tx store.Reader) (APIKey, error) { return who.managedKey(tx, id, false) })
 }
 
 func (p Principal) managedKey(tx store.Reader, id uuid.UUID, write bool) (APIKey, error) {
@@ -178,11 +174,7 @@ func (p Principal) managedKey(tx store.Reader, id uuid.UUID, write bool) (APIKey
 }
 
 func (d *Directory) listKeys(ctx context.Context, who Principal, revoked bool) ([]APIKey, error) {
-	var out []APIKey
-	err := d.st.View(ctx, func(tx store.Reader) (err error) {
-		out, err = listAPIKeys(tx, revoked)
-		return err
-	})
+	out, err := store.Get(ctx, d.st, func(tx store.Reader) ([]APIKey, error) { return listAPIKeys(tx, revoked) })
 	return slices.DeleteFunc(out, func(k APIKey) bool { return !who.manages(k, false) }), err
 }
 

@@ -90,12 +90,8 @@ func MayActAs(tx store.Reader, who Principal, person uuid.UUID) error {
 }
 
 // Memberships lists those that hold in a project, the ones for all projects among them; nil lists every membership.
-func (d *Directory) Memberships(ctx context.Context, project *uuid.UUID) (out []Membership, err error) {
-	err = d.st.View(ctx, func(tx store.Reader) error {
-		out, err = listMemberships(tx, project)
-		return err
-	})
-	return out, err
+func (d *Directory) Memberships(ctx context.Context, project *uuid.UUID) ([]Membership, error) {
+	return store.Get(ctx, d.st, func(tx store.Reader) ([]Membership, error) { return listMemberships(tx, project) })
 }
 
 // SetMembership is GiveMembership in a transaction of its own.

@@ -182,12 +182,8 @@ func PrincipalByID(tx store.Reader, text string) (Principal, error) {
 }
 
 // Principal is PrincipalByID outside a transaction.
-func (d *Directory) Principal(ctx context.Context, id string) (who Principal, err error) {
-	err = d.st.View(ctx, func(tx store.Reader) error {
-		who, err = PrincipalByID(tx, id)
-		return err
-	})
-	return who, err
+func (d *Directory) Principal(ctx context.Context, id string) (Principal, error) {
+	return store.Get(ctx, d.st, func(tx store.Reader) (Principal, error) { return PrincipalByID(tx, id) })
 }
 
 // NameOf returns the name of the person or API key that has this Principal.ID, or else the id itself.

@@ -317,12 +317,7 @@ func ProjectBySlug(tx store.Reader, slug string, includeArchived bool) (Project,
 
 // ListProjects returns the projects by slug, the active ones or all.
 func (d *Directory) ListProjects(ctx context.Context, includeArchived bool) ([]Project, error) {
-	var out []Project
-	err := d.st.View(ctx, func(tx store.Reader) (err error) {
-		out, err = selectProjects(tx, includeArchived)
-		return err
-	})
-	return out, err
+	return store.Get(ctx, d.st, func(tx store.Reader) ([]Project, error) { return selectProjects(tx, includeArchived) })
 }
 
 // UpdateProject changes an active project. Errors as of CreateProject, and NotFound.

@@ -82,11 +82,7 @@ func (s *Service) confirmKey(ctx context.Context, v Visitor, key secret.Text) er
 
 // confirmedByLink uses the link up only after do has succeeded, so that a typo in another field does not cost it.
 func (s *Service) confirmedByLink(ctx context.Context, code secret.Text, do func() error) error {
-	var l Link
-	err := s.p.Store.View(ctx, func(tx store.Reader) (err error) {
-		l, err = openLink(tx, code, ForLocal)
-		return err
-	})
+	l, err := store.Get(ctx, s.p.Store, func(tx store.Reader) (Link, error) { return openLink(tx, code, ForLocal) })
 	if fault.Is(err, fault.Gone) {
 		return fault.Field(ConfirmField, "%s", fault.Message(err))
 	}

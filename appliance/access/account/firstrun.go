@@ -21,12 +21,8 @@ type Stage struct {
 }
 
 // Stage reads how far the first run has come.
-func (s *Service) Stage(ctx context.Context) (st Stage, err error) {
-	err = s.p.Store.View(ctx, func(tx store.Reader) (err error) {
-		st, err = selectStage(tx)
-		return err
-	})
-	return st, err
+func (s *Service) Stage(ctx context.Context) (Stage, error) {
+	return store.Get(ctx, s.p.Store, selectStage)
 }
 
 // LocalLink makes a link for whoever is on the machine: one that signs in as its administrator, or, given a person, one that

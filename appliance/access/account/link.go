@@ -115,12 +115,10 @@ func (l *Link) check(tx store.Reader) (err error) {
 }
 
 // Open tells what a link is for, without using it up. Gone when it does not work, for whatever reason.
-func (s *Service) Open(ctx context.Context, code secret.Text) (l Link, err error) {
-	err = s.p.Store.View(ctx, func(tx store.Reader) (err error) {
-		l, err = openLink(tx, code, ForLocal, ForPassword, ForInvitation)
-		return err
+func (s *Service) Open(ctx context.Context, code secret.Text) (Link, error) {
+	return store.Get(ctx, s.p.Store, func(tx store.Reader) (Link, error) {
+		return openLink(tx, code, ForLocal, ForPassword, ForInvitation)
 	})
-	return l, err
 }
 
 // redeem uses a link up, unless fn fails. The second factor of the link's person is checked first.

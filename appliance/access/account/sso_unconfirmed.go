@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 	"signalbox/store"
 )
@@ -26,10 +25,7 @@ func (s *Service) SuspendUnconfirmed(ctx context.Context) (suspended int, err er
 	next := func(tx store.Reader) (room.Person, error) {
 		return longestUnconfirmed(tx, s.p.SSO[ByOIDC].Issuer, s.p.SSO[ByProxy].Issuer, s.Passwords(), tx.Now().Add(-s.Lease()))
 	}
-	err = s.p.Store.View(ctx, func(tx store.Reader) error { // an idle server writes nothing
-		_, err := next(tx)
-		return err
-	})
+	_, err = store.Get(ctx, s.p.Store, next) // an idle server writes nothing
 	for err == nil {
 		err = s.p.Upkeep.Update(ctx, "suspend unconfirmed user", func(tx *store.Tx) error {
 			p, err := next(tx)
@@ -42,8 +38,5 @@ func (s *Service) SuspendUnconfirmed(ctx context.Context) (suspended int, err er
 			suspended++
 		}
 	}
-	if fault.Is(err, fault.NotFound) {
-		return suspended, nil
-	}
-	return suspended, err
+	return suspended, store.NoRowIsZero(err)
 }

@@ -65,11 +65,7 @@ func (s *Service) checkerOf(bridgeNo int64) *checker {
 // CaughtUp reports whether the room has all that its channel had when the agent's runner first asked. Each check starts one run.
 // It is a hook of the timeline.
 func (s *Service) CaughtUp(ctx context.Context, agentNo, roomNo int64) (bool, error) {
-	var p Pair
-	err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		p, err = selectPairOfRoom(tx, roomNo)
-		return err
-	})
+	p, err := store.Get(ctx, s.o.Store, func(tx store.Reader) (Pair, error) { return selectPairOfRoom(tx, roomNo) })
 	paired, err := store.Found(err)
 	if err != nil || !paired || p.Broken { // nothing more can come
 		return err == nil, err

@@ -76,12 +76,8 @@ func (s *Service) StartLink(ctx context.Context, by room.Actor, id uuid.UUID) (o
 }
 
 // Links lists the user's own links, confirmed or not; for an admin, everybody's.
-func (s *Service) Links(ctx context.Context, by room.Actor) (links []Link, err error) {
-	err = s.o.Store.View(ctx, func(tx store.Reader) error {
-		links, err = selectLinks(tx, by.ID, isAdmin(by))
-		return err
-	})
-	return links, err
+func (s *Service) Links(ctx context.Context, by room.Actor) ([]Link, error) {
+	return store.Get(ctx, s.o.Store, func(tx store.Reader) ([]Link, error) { return selectLinks(tx, by.ID, isAdmin(by)) })
 }
 
 // ConfirmLink links the account that has sent the user's code. Not even an admin can do it for them.

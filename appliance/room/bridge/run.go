@@ -89,11 +89,7 @@ func (s *Service) setRunning(running bool) {
 }
 
 func (s *Service) reconcile(ctx context.Context, open map[int64]*connection) error {
-	var all []Bridge
-	err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		all, err = selectBridges(tx)
-		return err
-	})
+	all, err := store.Get(ctx, s.o.Store, selectBridges)
 	if err != nil {
 		return err
 	}

@@ -63,14 +63,11 @@ type statusTimer struct {
 // awaitEntry returns when the outbox has a new entry, or statuses have waited long enough.
 func (c *connection) awaitEntry(ctx context.Context, p Pair, statuses *statusTimer, queued <-chan struct{}) error {
 	if statuses.waitingNo == 0 {
-		err := c.o.Store.View(ctx, func(tx store.Reader) (err error) {
-			statuses.waitingNo, err = selectLastStatusEntry(tx, p.no, statuses.dueNo)
-			return err
-		})
+		no, err := store.Get(ctx, c.o.Store, func(tx store.Reader) (int64, error) { return selectLastStatusEntry(tx, p.no, statuses.dueNo) })
 		if err != nil {
 			return err
 		}
-		statuses.dueAt = c.o.Clock.Elapsed() + statusDelay
+		statuses.waitingNo, statuses.dueAt = no, c.o.Clock.Elapsed()+statusDelay
 	}
 	var due <-chan time.Time
 	if statuses.waitingNo != 0 {

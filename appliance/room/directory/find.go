@@ -13,12 +13,8 @@ import (
 )
 
 // Room finds a room that the actor may read or is in.
-func (d *Directory) Room(ctx context.Context, by room.Actor, id uuid.UUID) (r room.Room, err error) {
-	err = d.st.View(ctx, func(tx store.Reader) error {
-		r, err = Readable(tx, by, id)
-		return err
-	})
-	return r, err
+func (d *Directory) Room(ctx context.Context, by room.Actor, id uuid.UUID) (room.Room, error) {
+	return store.Get(ctx, d.st, func(tx store.Reader) (room.Room, error) { return Readable(tx, by, id) })
 }
 
 // Filter selects rooms of a list.
@@ -46,21 +42,17 @@ func (d *Directory) Rooms(ctx context.Context, by room.Actor, f Filter) (rooms [
 }
 
 // RoomsOf returns the rooms that the agent is a member of, by name.
-func (d *Directory) RoomsOf(ctx context.Context, agentNo int64, includeArchived bool) (rooms []room.Room, err error) {
-	err = d.st.View(ctx, func(tx store.Reader) error {
-		rooms, err = selectRooms(tx, RoomQuery{AgentNo: agentNo, IncludeArchived: includeArchived})
-		return err
+func (d *Directory) RoomsOf(ctx context.Context, agentNo int64, includeArchived bool) ([]room.Room, error) {
+	return store.Get(ctx, d.st, func(tx store.Reader) ([]room.Room, error) {
+		return selectRooms(tx, RoomQuery{AgentNo: agentNo, IncludeArchived: includeArchived})
 	})
-	return rooms, err
 }
 
 // RoomsOfPerson returns the rooms that the person is in, by name.
-func (d *Directory) RoomsOfPerson(ctx context.Context, personNo int64, includeArchived bool) (rooms []room.Room, err error) {
-	err = d.st.View(ctx, func(tx store.Reader) error {
-		rooms, err = selectRooms(tx, RoomQuery{PersonNo: personNo, IncludeArchived: includeArchived})
-		return err
+func (d *Directory) RoomsOfPerson(ctx context.Context, personNo int64, includeArchived bool) ([]room.Room, error) {
+	return store.Get(ctx, d.st, func(tx store.Reader) ([]room.Room, error) {
+		return selectRooms(tx, RoomQuery{PersonNo: personNo, IncludeArchived: includeArchived})
 	})
-	return rooms, err
 }
 
 // maxFound bounds what an ambiguous text is answered with.

@@ -72,12 +72,8 @@ func (d *Directory) CreateGroup(ctx context.Context, by room.Actor, n NewGroup) 
 }
 
 // Groups returns the room groups by name.
-func (d *Directory) Groups(ctx context.Context) (list []Group, err error) {
-	err = d.st.View(ctx, func(tx store.Reader) error {
-		list, err = selectGroups(tx)
-		return err
-	})
-	return list, err
+func (d *Directory) Groups(ctx context.Context) ([]Group, error) {
+	return store.Get(ctx, d.st, selectGroups)
 }
 
 // Group finds a room group by id or by name, with those of its rooms that the actor may read or is in.

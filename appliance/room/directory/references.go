@@ -93,21 +93,13 @@ func (d *Directory) Attach(ctx context.Context, by room.Actor, id, reference uui
 }
 
 // Reference finds a reference that the actor may read.
-func (d *Directory) Reference(ctx context.Context, by room.Actor, id uuid.UUID) (r Reference, err error) {
-	err = d.st.View(ctx, func(tx store.Reader) error {
-		r, err = readableReference(tx, by, id)
-		return err
-	})
-	return r, err
+func (d *Directory) Reference(ctx context.Context, by room.Actor, id uuid.UUID) (Reference, error) {
+	return store.Get(ctx, d.st, func(tx store.Reader) (Reference, error) { return readableReference(tx, by, id) })
 }
 
 // References returns the references that the actor may read, by name.
-func (d *Directory) References(ctx context.Context, by room.Actor) (list []Reference, err error) {
-	err = d.st.View(ctx, func(tx store.Reader) error {
-		list, err = selectReferences(tx, 0, by)
-		return err
-	})
-	return list, err
+func (d *Directory) References(ctx context.Context, by room.Actor) ([]Reference, error) {
+	return store.Get(ctx, d.st, func(tx store.Reader) ([]Reference, error) { return selectReferences(tx, 0, by) })
 }
 
 // ReferencesOf returns the references attached to a room that the actor may read or is in, by name.

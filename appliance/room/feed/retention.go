@@ -186,11 +186,7 @@ func (f *Feed) Sweep(ctx context.Context) (n int, err error) {
 	// Whatever is queued from now on is due an age from now.
 	oldest := now
 	for after := int64(0); ; {
-		var agents []OldestOf
-		err := f.upkeep.View(ctx, func(tx store.Reader) (err error) {
-			agents, err = selectOldest(tx, after, scanAgents)
-			return err
-		})
+		agents, err := store.Get(ctx, f.upkeep, func(tx store.Reader) ([]OldestOf, error) { return selectOldest(tx, after, scanAgents) })
 		if err != nil {
 			return n, err
 		}

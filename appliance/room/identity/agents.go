@@ -305,12 +305,9 @@ func (d *Identity) AgentNamed(ctx context.Context, name string) (room.Agent, err
 	return d.viewAgent(ctx, func(tx store.Reader) (room.Agent, error) { return AgentByName(tx, name) })
 }
 
-func (d *Identity) viewAgent(ctx context.Context, find func(store.Reader) (room.Agent, error)) (a room.Agent, err error) {
-	err = d.st.View(ctx, func(tx store.Reader) error {
-		a, err = find(tx)
-		return fault.Named(err, "agent")
-	})
-	return a, err
+func (d *Identity) viewAgent(ctx context.Context, find func(store.Reader) (room.Agent, error)) (room.Agent, error) {
+	a, err := store.Get(ctx, d.st, find)
+	return a, fault.Named(err, "agent")
 }
 
 // AgentFilter chooses agents.
@@ -341,12 +338,8 @@ func (d *Identity) Agents(ctx context.Context, f AgentFilter) (out []room.Agent,
 }
 
 // AgentRooms returns the rooms that an agent is a member of, from one snapshot.
-func (d *Identity) AgentRooms(ctx context.Context, agentNo int64) (out []room.Ref, err error) {
-	err = d.st.View(ctx, func(tx store.Reader) error {
-		out, err = RoomsOfAgent(tx, agentNo)
-		return err
-	})
-	return out, err
+func (d *Identity) AgentRooms(ctx context.Context, agentNo int64) ([]room.Ref, error) {
+	return store.Get(ctx, d.st, func(tx store.Reader) ([]room.Ref, error) { return RoomsOfAgent(tx, agentNo) })
 }
 
 // OwnerOnlyHint says that only its owner can address an agent, with the one command that opens it. "" when others can

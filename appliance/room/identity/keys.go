@@ -138,12 +138,7 @@ func (d *Identity) keyOwner(ctx context.Context, tx *store.Tx, by room.Actor, n 
 
 // Keys returns keys in the order they were made: those of one person, or all when personNo is 0.
 func (d *Identity) Keys(ctx context.Context, personNo int64, includeRevoked bool) ([]Key, error) {
-	var out []Key
-	err := d.st.View(ctx, func(tx store.Reader) (err error) {
-		out, err = listKeys(tx, personNo, includeRevoked)
-		return err
-	})
-	return out, err
+	return store.Get(ctx, d.st, func(tx store.Reader) ([]Key, error) { return listKeys(tx, personNo, includeRevoked) })
 }
 
 // RevokeKey ends a key for good; the agents it registered stay. Revoking it again changes nothing. NotFound for a key that

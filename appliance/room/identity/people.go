@@ -130,26 +130,19 @@ func (d *Identity) insertPerson(ctx context.Context, tx *store.Tx, by room.Actor
 // Operator returns the person that whoever holds the admin socket or an operator API key speaks as, and makes it when it
 // is not there yet: an admin who cannot sign in until given a password.
 func (d *Identity) Operator(ctx context.Context) (room.Person, error) {
-	return d.personOfKind(ctx, room.PersonOperator)
-}
-
-// OperatorIn is Operator within a transaction, once that person exists.
-func OperatorIn(tx store.Reader) (room.Person, error) { return personOfKind(tx, room.PersonOperator) }
-
-func (d *Identity) personOfKind(ctx context.Context, kind room.PersonKind) (p room.Person, err error) {
-	err = d.st.View(ctx, func(tx store.Reader) error {
-		p, err = personOfKind(tx, kind)
-		return err
-	})
+	p, err := store.Get(ctx, d.st, OperatorIn)
 	if !fault.Is(err, fault.NotFound) {
 		return p, err
 	}
-	err = d.st.Update(ctx, "create "+string(kind), func(tx *store.Tx) (err error) {
-		p, err = d.ensurePerson(ctx, tx, kind)
+	err = d.st.Update(ctx, "create operator", func(tx *store.Tx) (err error) {
+		p, err = d.ensurePerson(ctx, tx, room.PersonOperator)
 		return err
 	})
 	return p, err
 }
+
+// OperatorIn is Operator within a transaction, once that person exists.
+func OperatorIn(tx store.Reader) (room.Person, error) { return personOfKind(tx, room.PersonOperator) }
 
 // ensurePerson returns one of the people the server makes itself, making it when it is not there.
 func (d *Identity) ensurePerson(ctx context.Context, tx *store.Tx, kind room.PersonKind) (room.Person, error) {
@@ -169,23 +162,16 @@ func (d *Identity) ensurePerson(ctx context.Context, tx *store.Tx, kind room.Per
 }
 
 // Person finds a person by its id.
-func (d *Identity) Person(ctx context.Context, id uuid.UUID) (p room.Person, err error) {
-	err = d.st.View(ctx, func(tx store.Reader) error {
-		p, err = PersonByID(tx, id)
-		return fault.Named(err, "person")
-	})
-	return p, err
+func (d *Identity) Person(ctx context.Context, id uuid.UUID) (room.Person, error) {
+	p, err := store.Get(ctx, d.st, func(tx store.Reader) (room.Person, error) { return PersonByID(tx, id) })
+	return p, fault.Named(err, "person")
 }
 
 // People returns everybody in the order they were made.
 func (d *Identity) People(ctx context.Context) ([]room.Person, error) {
 	out := []room.Person{}
 	for after := int64(0); ; {
-		var page []room.Person
-		err := d.st.View(ctx, func(tx store.Reader) (err error) {
-			page, err = listPeople(tx, after, peoplePage)
-			return err
-		})
+		page, err := store.Get(ctx, d.st, func(tx store.Reader) ([]room.Person, error) { return listPeople(tx, after, peoplePage) })
 		if err != nil {
 			return nil, err
 		}

@@ -20,10 +20,7 @@ func (d WithRunTokens) AuthenticateAgent(ctx context.Context, authorization stri
 	if err != nil || !fault.Is(refusal, fault.Unauthenticated) {
 		return a, refusal
 	}
-	err = d.st.View(ctx, func(tx store.Reader) (err error) {
-		a, err = agentByRunToken(tx, secret.RoomKeyHash(token))
-		return err
-	})
+	a, err = store.Get(ctx, d.st, func(tx store.Reader) (room.Agent, error) { return agentByRunToken(tx, secret.RoomKeyHash(token)) })
 	switch {
 	case fault.Is(err, fault.NotFound):
 		return room.Agent{}, refusal

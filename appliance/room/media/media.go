@@ -136,11 +136,7 @@ func fileName(digest [32]byte) string { return fmt.Sprintf("%x/%x", digest[:1], 
 // EachFile calls fn, until it fails, with the name below the directory of every file that a row needs, each once.
 func (m *Media) EachFile(ctx context.Context, fn func(name string) error) error {
 	for after := []byte{0}; ; {
-		var page [][]byte
-		err := m.st.View(ctx, func(tx store.Reader) (err error) {
-			page, err = selectDigests(tx, after, sweepRows)
-			return err
-		})
+		page, err := store.Get(ctx, m.st, func(tx store.Reader) ([][]byte, error) { return selectDigests(tx, after, sweepRows) })
 		if err != nil || len(page) == 0 {
 			return err
 		}

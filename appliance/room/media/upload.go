@@ -42,10 +42,7 @@ func (m *Media) Begin(ctx context.Context, by room.Actor, roomID uuid.UUID) (*Up
 	if err := m.checkSpace(); err != nil {
 		return nil, err
 	}
-	err := m.st.View(ctx, func(tx store.Reader) error {
-		_, err := memberRoom(tx, by, roomID)
-		return err
-	})
+	_, err := store.Get(ctx, m.st, func(tx store.Reader) (int64, error) { return memberRoom(tx, by, roomID) })
 	if err != nil {
 		return nil, err
 	}

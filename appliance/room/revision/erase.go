@@ -103,14 +103,11 @@ func (e *Editor) erase(ctx context.Context, maxPages int) (err error) {
 
 // wipe returns nil if nothing is due.
 func (e *Editor) wipe(ctx context.Context, maxPages int) (*batch, error) {
-	var b batch
-	err := e.db.View(ctx, func(tx store.Reader) (err error) {
-		b.through, err = selectLastErasure(tx)
-		return err
-	})
-	if err != nil || b.through == 0 {
+	through, err := store.Get(ctx, e.db, selectLastErasure)
+	if err != nil || through == 0 {
 		return nil, err
 	}
+	b := batch{through: through}
 	if err := e.db.Wipe(ctx, maxPages, contentTables...); err != nil {
 		return nil, err
 	}

@@ -93,11 +93,7 @@ func (t *Timeline) SweepHosts(ctx context.Context, stateOf func(Host) HostState)
 
 // sweepAgent writes only if there is something to change.
 func (t *Timeline) sweepAgent(ctx context.Context, agentNo int64, stateOf func(Host) HostState) (int, error) {
-	var steps []sweepStep
-	err := t.store.View(ctx, func(tx store.Reader) (err error) {
-		steps, err = t.planSweep(tx, agentNo, stateOf)
-		return err
-	})
+	steps, err := store.Get(ctx, t.store, func(tx store.Reader) ([]sweepStep, error) { return t.planSweep(tx, agentNo, stateOf) })
 	if err != nil || len(steps) == 0 {
 		return 0, err
 	}

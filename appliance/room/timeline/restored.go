@@ -30,11 +30,8 @@ func NoteOpenMentions(tx *store.Tx) error {
 
 // Start must be called before the first Post. It posts a notice for each agent and thread that NoteOpenMentions noted.
 func (t *Timeline) Start(ctx context.Context) error {
-	err := t.store.View(ctx, func(tx store.Reader) (err error) {
-		t.lastBeforeStart, err = item.LastNo(tx)
-		return err
-	})
-	if err != nil {
+	var err error
+	if t.lastBeforeStart, err = store.Get(ctx, t.store, item.LastNo); err != nil {
 		return err
 	}
 	return t.store.Update(ctx, "room_restored_mentions", func(tx *store.Tx) error {

@@ -84,11 +84,7 @@ func (l *runLeases) sweep(running []order) (expired []order, polled map[int64]bo
 
 // SweepRuns posts a notice for each run whose lease has expired, and returns how many. Call it every RunSweepEvery.
 func (t *Timeline) SweepRuns(ctx context.Context) (int, error) {
-	var running []order
-	err := t.store.View(ctx, func(tx store.Reader) (err error) {
-		running, err = selectRuns(tx)
-		return err
-	})
+	running, err := store.Get(ctx, t.store, selectRuns)
 	if err != nil {
 		return 0, err
 	}

@@ -60,11 +60,7 @@ type decision func(*store.Tx, *scene) (outcome, error)
 // What the command asks of the directory happens before the item is stored: when the answer is there, it was done, and
 // when storing fails, doing it again changes nothing.
 func (t *Timeline) postTyped(ctx context.Context, d Draft, name, args string) (Posted, error) {
-	var s scene
-	err := t.store.View(ctx, func(tx store.Reader) (err error) {
-		s, err = t.enter(tx, d)
-		return err
-	})
+	s, err := store.Get(ctx, t.store, func(tx store.Reader) (scene, error) { return t.enter(tx, d) })
 	if err != nil {
 		return Posted{}, err
 	}
