@@ -3,10 +3,8 @@ package access
 
 import (
 	"context"
-	"encoding/json"
 
 	"signalbox/appliance/audit"
-	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/kit/wake"
@@ -84,15 +82,8 @@ func (d *Directory) RecordRefusal(ctx context.Context, e audit.Entry) error {
 // Record audits a change that a principal made.
 func Record(tx *store.Tx, log *audit.Log, who Principal, action string, projectNo int64, targetType, targetID string,
 	metadata map[string]any) error {
-	meta, err := json.Marshal(metadata)
-	if err != nil {
-		return fault.Wrap(fault.Internal, err, "encode audit metadata of %s", action)
-	}
-	if metadata == nil {
-		meta = nil
-	}
-	return log.Append(tx, who.Did(audit.Entry{ProjectNo: projectNo, Action: action, TargetType: targetType,
-		TargetID: &targetID, Metadata: meta}))
+	e := audit.Entry{ProjectNo: projectNo, Action: action, TargetType: targetType, TargetID: &targetID}
+	return log.AppendWith(tx, who.Did(e), metadata)
 }
 
 // Did completes the audit entry of something that the principal was allowed to do, and that succeeded.

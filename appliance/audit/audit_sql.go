@@ -1,17 +1,14 @@
 package audit
 
 import (
-	"strings"
 	"time"
-
-	"github.com/google/uuid"
 
 	"signalbox/store"
 )
 
 const (
-	metaAuditAnchor = "audit_anchor"
-	metaAuditHead   = "audit_head"
+	metaAuditAnchor = "audit_anchor" // the mark of what retention removed; absent when nothing was
+	metaAuditHead   = "audit_head"   // the mark of the last row ever appended; absent when none was
 )
 
 const auditColumns = `l.audit_no, l.event_id, coalesce(l.project_no, 0), l.user_id, l.action, l.target_type, l.target_id,
@@ -34,27 +31,11 @@ func actedOnSince(tx store.Reader, r *Row, after int64) (found bool, err error) 
 		after, r.TargetType, r.TargetID)
 }
 
-// auditAnchor returns the mark of what retention removed; nil when nothing was.
-func auditAnchor(tx store.Reader) ([]byte, error) { return store.Meta(tx, metaAuditAnchor) }
-
-// auditHead returns the mark of the last row ever appended; nil when none was.
-func auditHead(tx store.Reader) ([]byte, error) { return store.Meta(tx, metaAuditHead) }
-
-// setAuditAnchor stores the mark of what retention removed.
-func setAuditAnchor(tx *store.Tx, mark []byte) error { return store.SetMeta(tx, metaAuditAnchor, mark) }
-
-// setAuditHead stores the mark of the last row.
-func setAuditHead(tx *store.Tx, mark []byte) error { return store.SetMeta(tx, metaAuditHead, mark) }
-
 // insertAudit appends a row under the number it has.
 func insertAudit(tx *store.Tx, r *Row) error {
-	var project *int64
-	if r.ProjectNo != 0 {
-		project = &r.ProjectNo
-	}
 	return tx.Do(`INSERT INTO audit_log (audit_no, event_id, project_no, user_id, action, target_type, target_id, result,
 		outcome, metadata, source_ip, user_agent, occurred_at, key_id, mac) VALUES (?,?,?,?,?,?,?,?,?,?,?,?,?,?,?)`,
-		r.No, r.EventID, project, r.UserID, r.Action, r.TargetType, r.TargetID, r.Result,
+		r.No, r.EventID, store.OrNull(r.ProjectNo), r.UserID, r.Action, r.TargetType, r.TargetID, r.Result,
 		r.Outcome, string(r.Metadata), r.SourceIP, r.UserAgent, r.At, r.KeyID, r.Mac)
 }
 
@@ -69,46 +50,24 @@ func SelectRows(tx store.Reader, after int64, limit int) ([]Row, error) {
 
 // auditRecords returns up to limit rows that match, with low <= number < high, newest first.
 func auditRecords(tx store.Reader, f Filter, low, high int64, limit int) ([]Record, error) {
-	query, args := auditQuery(f, low, high, limit)
-	return store.All(tx, func(row *store.Row) (rec Record, err error) {
-		var project uuid.NullUUID
-		if err := row.Scan(append(auditDest(&rec.Row), &project)...); err != nil {
-			return rec, err
-		}
-		if project.Valid {
-			rec.ProjectID = &project.UUID
-		}
-		return rec, nil
-	}, query, args...)
-}
-
-// auditQuery composes the query of a filter: a text per combination of conditions, values bound.
-func auditQuery(f Filter, low, high int64, limit int) (string, []any) {
-	var b strings.Builder
-	b.WriteString(`SELECT ` + auditColumns + `, p.id FROM audit_log l LEFT JOIN projects p ON p.project_no = l.project_no
-		WHERE l.audit_no >= ? AND l.audit_no < ?`)
-	args := []any{low, high}
-	where := func(condition string, values ...any) {
-		b.WriteString(` AND ` + condition)
-		args = append(args, values...)
-	}
+	var where store.Where
+	where.And(`l.audit_no >= ? AND l.audit_no < ?`, low, high)
 	if f.ProjectNo != 0 {
-		where(`l.project_no = ?`, f.ProjectNo)
+		where.And(`l.project_no = ?`, f.ProjectNo)
 	}
 	if f.ActionPrefix != "" {
-		where(`substr(l.action, 1, length(?)) = ?`, f.ActionPrefix, f.ActionPrefix)
+		where.And(`substr(l.action, 1, length(?)) = ?`, f.ActionPrefix, f.ActionPrefix)
 	}
-	if f.Outcome != "" {
-		where(`l.outcome = ?`, f.Outcome)
-	}
-	if f.UserID != "" {
-		where(`l.user_id = ?`, f.UserID)
-	}
+	where.Equal(`l.outcome`, f.Outcome)
+	where.Equal(`l.user_id`, f.UserID)
 	if !f.Since.IsZero() {
-		where(`l.occurred_at >= ?`, f.Since)
+		where.And(`l.occurred_at >= ?`, f.Since)
 	}
-	b.WriteString(` ORDER BY l.audit_no DESC LIMIT ?`)
-	return b.String(), append(args, limit)
+	query := where.Text(`SELECT ` + auditColumns + `, p.id FROM audit_log l LEFT JOIN projects p ON p.project_no = l.project_no`)
+	return store.All(tx, func(row *store.Row) (rec Record, err error) {
+		err = row.Scan(append(auditDest(&rec.Row), &rec.ProjectID)...)
+		return rec, err
+	}, query+` ORDER BY l.audit_no DESC LIMIT ?`, append(where.Args, limit)...)
 }
 
 // auditAt returns number and time of the lowest row numbered no or above; 0 and the zero time when there is none.

@@ -196,7 +196,7 @@ func (k Keys) Fingerprints() (ids []string) {
 
 // HeadFingerprint returns the id of the key that wrote last, also after retention has removed every row; "" if none has.
 func HeadFingerprint(tx store.Reader) (string, error) {
-	b, err := auditHead(tx)
+	b, err := store.Meta(tx, metaAuditHead)
 	head, _ := parseMark(b)
 	return head.keyID, err
 }

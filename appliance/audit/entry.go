@@ -61,23 +61,19 @@ type Entry struct {
 	UserAgent  *string
 }
 
+// Done is the entry of an act that was allowed and has succeeded.
+func Done(action, targetType string, target uuid.UUID) Entry {
+	return Entry{Action: action, TargetType: targetType, TargetID: new(target.String()), Result: Success, Outcome: Allow}
+}
+
 // Row is an entry in its place in the chain: the columns of audit_log.
 type Row struct {
-	No         int64 // position; consecutive
-	EventID    uuid.UUID
-	ProjectNo  int64 // 0: NULL
-	UserID     *string
-	Action     string
-	TargetType string
-	TargetID   *string
-	Result     string
-	Outcome    string
-	Metadata   []byte
-	SourceIP   *string
-	UserAgent  *string
-	At         time.Time // UTC, whole microseconds
-	KeyID      string    // which chain key made Mac
-	Mac        []byte
+	Entry
+	No      int64 // position; consecutive
+	EventID uuid.UUID
+	At      time.Time // UTC, whole microseconds
+	KeyID   string    // which chain key made Mac
+	Mac     []byte
 }
 
 // Record is a row as a reader sees it.
@@ -127,15 +123,9 @@ func (e *Entry) row() (Row, error) {
 	default:
 		return Row{}, fault.New(fault.Internal, "audit entry %s has no outcome", e.Action)
 	}
-	id, err := uuid.NewRandom()
-	if err != nil {
-		return Row{}, fault.Wrap(fault.Internal, err, "make an audit event id")
-	}
-	return Row{
-		EventID: id, ProjectNo: e.ProjectNo, UserID: e.UserID, Action: e.Action, TargetType: e.TargetType,
-		TargetID: e.TargetID, Result: e.Result, Outcome: e.Outcome, Metadata: meta,
-		SourceIP: cut(e.SourceIP, MaxSourceIP), UserAgent: cut(e.UserAgent, MaxUserAgent),
-	}, nil
+	r := Row{Entry: *e, EventID: uuid.New()}
+	r.Metadata, r.SourceIP, r.UserAgent = meta, cut(e.SourceIP, MaxSourceIP), cut(e.UserAgent, MaxUserAgent)
+	return r, nil
 }
 
 // cut shortens a stranger's text to n characters and makes it valid UTF-8 without NUL, which SQLite text cannot hold

@@ -2,6 +2,7 @@ package audit
 
 import (
 	"context"
+	"encoding/json"
 	"time"
 
 	"signalbox/appliance/kit/fault"
@@ -46,7 +47,17 @@ func (l *Log) Append(tx *store.Tx, e Entry) error {
 	if err := noteMaker(tx, &r); err != nil {
 		return err
 	}
-	return setAuditHead(tx, l.keys.newMark(labelHead, r.No, r.Mac))
+	return store.SetMeta(tx, metaAuditHead, l.keys.newMark(labelHead, r.No, r.Mac))
+}
+
+// AppendWith is Append with metadata that is yet to be encoded; nil is none.
+func (l *Log) AppendWith(tx *store.Tx, e Entry, metadata map[string]any) (err error) {
+	if metadata != nil {
+		if e.Metadata, err = json.Marshal(metadata); err != nil {
+			return fault.Wrap(fault.Internal, err, "encode audit metadata of %s", e.Action)
+		}
+	}
+	return l.Append(tx, e)
 }
 
 // last returns where the chain ends: its last row, else what retention left, else nothing. It does not judge: a broken
@@ -56,7 +67,7 @@ func (l *Log) last(tx store.Reader) (no int64, mac []byte, err error) {
 	if err != nil || no > 0 {
 		return no, mac, err
 	}
-	b, err := auditAnchor(tx)
+	b, err := store.Meta(tx, metaAuditAnchor)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -95,7 +106,7 @@ func (l *Log) pruneBatch(ctx context.Context, st store.Lane, before time.Time, b
 		if removed, err = deleteAudits(tx, no); err != nil {
 			return err
 		}
-		return setAuditAnchor(tx, l.keys.newMark(labelAnchor, no, mac))
+		return store.SetMeta(tx, metaAuditAnchor, l.keys.newMark(labelAnchor, no, mac))
 	})
 	if err != nil {
 		return 0, err

@@ -100,7 +100,7 @@ func (l *Log) CheckEndIn(tx store.Reader) (*Broken, error) {
 
 // checkTail compares the last row with the head, in one snapshot. end and mac are those of the last row.
 func (l *Log) checkTail(tx store.Reader) (end int64, mac []byte, broken *Broken, err error) {
-	b, err := auditHead(tx)
+	b, err := store.Meta(tx, metaAuditHead)
 	if err != nil {
 		return 0, nil, nil, err
 	}
@@ -125,7 +125,7 @@ func (l *Log) checkTail(tx store.Reader) (end int64, mac []byte, broken *Broken,
 
 // checkPage checks the next page of rows up to number end.
 func (l *Log) checkPage(tx store.Reader, w *walk, end int64) (more bool, err error) {
-	b, err := auditAnchor(tx)
+	b, err := store.Meta(tx, metaAuditAnchor)
 	if err != nil {
 		return false, err
 	}

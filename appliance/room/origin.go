@@ -1,6 +1,12 @@
 package room
 
-import "context"
+import (
+	"context"
+
+	"signalbox/appliance/audit"
+	"signalbox/appliance/kit/optional"
+	"signalbox/store"
+)
 
 // Origin is where a request came from, for the audit log.
 type Origin struct {
@@ -21,6 +27,13 @@ func WithOrigin(ctx context.Context, o Origin) context.Context {
 func OriginOf(ctx context.Context) Origin {
 	o, _ := ctx.Value(originKey{}).(Origin)
 	return o
+}
+
+// Audit appends a row with the origin that the context carries. by is the id of whoever acted; "" is a stranger.
+func Audit(ctx context.Context, tx *store.Tx, log *audit.Log, by string, e audit.Entry, metadata map[string]any) error {
+	from := OriginOf(ctx)
+	e.UserID, e.SourceIP, e.UserAgent = optional.Of(by), optional.Of(from.SourceIP), optional.Of(from.UserAgent)
+	return log.AppendWith(tx, e, metadata)
 }
 
 // Via is where a user has written in person. It is empty for what a program may have sent, which answers no question.

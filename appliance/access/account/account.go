@@ -8,17 +8,13 @@ package account
 import (
 	"context"
 	"crypto/sha256"
-	"encoding/json"
 	"fmt"
 	"time"
-
-	"github.com/google/uuid"
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
-	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/kit/sliced"
 	"signalbox/appliance/kit/wake"
@@ -90,20 +86,8 @@ func (s *Service) Prune(ctx context.Context) (int, error) {
 }
 
 // record audits what the principal with the id did; "" is a stranger.
-func (s *Service) record(ctx context.Context, tx *store.Tx, by string, e audit.Entry, metadata map[string]any) (err error) {
-	if metadata != nil {
-		if e.Metadata, err = json.Marshal(metadata); err != nil {
-			return fault.Wrap(fault.Internal, err, "encode audit metadata of %s", e.Action)
-		}
-	}
-	from := room.OriginOf(ctx)
-	e.UserID, e.SourceIP, e.UserAgent = optional.Of(by), optional.Of(from.SourceIP), optional.Of(from.UserAgent)
-	return s.p.Audit.Append(tx, e)
-}
-
-func entry(action, targetType string, target uuid.UUID) audit.Entry {
-	return audit.Entry{Action: action, TargetType: targetType, TargetID: optional.Of(target.String()),
-		Result: audit.Success, Outcome: audit.Allow}
+func (s *Service) record(ctx context.Context, tx *store.Tx, by string, e audit.Entry, metadata map[string]any) error {
+	return room.Audit(ctx, tx, s.p.Audit, by, e, metadata)
 }
 
 // actingAs notes a principal as the origin of what follows.

@@ -124,7 +124,7 @@ func (s *Service) dropFactor(ctx context.Context, tx *store.Tx, by string, p roo
 	if had, err := deleteFactor(tx, p.No); err != nil || !had {
 		return err
 	}
-	return s.record(ctx, tx, by, entry("person.two_factor.disabled", "person", p.ID), map[string]any{"name": p.Name})
+	return s.record(ctx, tx, by, audit.Done("person.two_factor.disabled", "person", p.ID), map[string]any{"name": p.Name})
 }
 
 // NewRecoveryCodes replaces the visitor's recovery codes.
@@ -151,7 +151,7 @@ func (s *Service) renewCodes(ctx context.Context, tx *store.Tx, p room.Person, a
 	if err := replaceRecoveryCodes(tx, p.No, hashes); err != nil {
 		return nil, err
 	}
-	return codes, s.record(ctx, tx, p.ID.String(), entry(action, "person", p.ID), map[string]any{"name": p.Name})
+	return codes, s.record(ctx, tx, p.ID.String(), audit.Done(action, "person", p.ID), map[string]any{"name": p.Name})
 }
 
 // FactorField is the field for the second factor beside a link, whose own code has the field "code".
@@ -198,7 +198,7 @@ func (s *Service) spendCode(ctx context.Context, tx *store.Tx, p room.Person, fi
 		if err := putFactor(tx, f); err != nil {
 			return nil, err
 		}
-		return nil, s.record(ctx, tx, p.ID.String(), entry("person.recovery_code.used", "person", p.ID), map[string]any{"name": p.Name})
+		return nil, s.record(ctx, tx, p.ID.String(), audit.Done("person.recovery_code.used", "person", p.ID), map[string]any{"name": p.Name})
 	}
 	if tx.Now().Before(f.failedAt) { // the clock was set back: the wait counts from now, and not from that date
 		f.failedAt = tx.Now()
@@ -222,7 +222,7 @@ func (s *Service) spendCode(ctx context.Context, tx *store.Tx, p room.Person, fi
 	if err := putFactor(tx, f); err != nil {
 		return nil, err
 	}
-	e := entry("person.login.failed", "person", p.ID)
+	e := audit.Done("person.login.failed", "person", p.ID)
 	e.Result, e.Outcome = audit.Failed, audit.Deny
 	return fault.Field(field, "is not correct, or was already used"),
 		s.record(ctx, tx, "", e, map[string]any{"known": true, "reason": "wrong_code"})

@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/access/right"
+	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
@@ -36,7 +37,7 @@ func (s *Service) LocalLink(ctx context.Context, person uuid.UUID, dropFactor bo
 		if l, err = makeLink(tx, Link{Purpose: ForLocal, MadeBy: who.ID}, localLinkAge); err != nil {
 			return err
 		}
-		return s.record(ctx, tx, who.ID, entry("console.link.created", "link", l.ID), nil)
+		return s.record(ctx, tx, who.ID, audit.Done("console.link.created", "link", l.ID), nil)
 	})
 	return l, err
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/access"
+	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/secret"
@@ -242,7 +243,7 @@ func inRooms(tx store.Reader, who access.Principal, write bool, role access.Role
 }
 
 func (s *Service) recordInvitation(ctx context.Context, tx *store.Tx, by, action string, l Link) error {
-	e := entry(action, "invitation", l.ID)
+	e := audit.Done(action, "invitation", l.ID)
 	e.ProjectNo = l.projectNo
 	facts := map[string]any{"email": l.Email, "role": l.Role}
 	if l.RoomID != uuid.Nil {

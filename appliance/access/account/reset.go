@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/access"
+	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
@@ -43,7 +44,7 @@ func (s *Service) passwordLink(ctx context.Context, who access.Principal, person
 		if l, err = makeLink(tx, l, age); err != nil {
 			return err
 		}
-		return s.record(actingAs(ctx, who), tx, who.ID, entry("person.password_link.created", "person", p.ID),
+		return s.record(actingAs(ctx, who), tx, who.ID, audit.Done("person.password_link.created", "person", p.ID),
 			map[string]any{"name": p.Name, "reset_two_factor": dropFactor})
 	})
 	return l, err
@@ -176,7 +177,7 @@ func (s *Service) sendReset(ctx context.Context, email string) error {
 		if l, err = makeLink(tx, Link{Purpose: ForPassword, Email: email, MadeBy: via.setBy}, mailedAge); err != nil {
 			return err
 		}
-		return s.record(ctx, tx, "", entry("person.password_link.requested", "person", p.ID), map[string]any{"name": p.Name, "channel_id": via.id})
+		return s.record(ctx, tx, "", audit.Done("person.password_link.requested", "person", p.ID), map[string]any{"name": p.Name, "channel_id": via.id})
 	})
 	if err != nil || l.Code.IsZero() {
 		return err

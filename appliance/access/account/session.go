@@ -159,9 +159,9 @@ func (s *Service) begin(ctx context.Context, tx *store.Tx, n Session) (Entry, er
 	if err := store.SetMetaNumber(tx, metaSignedIn, 1); err != nil {
 		return Entry{}, err
 	}
-	e := entry("session.started", "session", n.ID)
+	e := audit.Done("session.started", "session", n.ID)
 	if n.Kind == OfPerson {
-		e = entry("person.login", "person", n.OwnerID)
+		e = audit.Done("person.login", "person", n.OwnerID)
 	}
 	facts := map[string]any{"name": n.Name, "kind": n.Kind, "session_id": n.ID}
 	if n.issuer != "" {
@@ -217,7 +217,7 @@ func (s *Service) end(ctx context.Context, who access.Principal, id uuid.UUID, m
 		if err := deleteSession(tx, id); err != nil {
 			return err
 		}
-		return s.record(actingAs(ctx, who), tx, who.ID, entry("session.ended", "session", id), map[string]any{"name": n.Name, "kind": n.Kind})
+		return s.record(actingAs(ctx, who), tx, who.ID, audit.Done("session.ended", "session", id), map[string]any{"name": n.Name, "kind": n.Kind})
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
 	"signalbox/store"
@@ -47,5 +48,5 @@ func (s *Service) resetFactor(ctx context.Context, tx *store.Tx, by string, p ro
 	if err := openFactorSetup(tx, p.No); err != nil {
 		return err
 	}
-	return s.record(ctx, tx, by, entry("person.two_factor.setup_allowed", "person", p.ID), map[string]any{"name": p.Name})
+	return s.record(ctx, tx, by, audit.Done("person.two_factor.setup_allowed", "person", p.ID), map[string]any{"name": p.Name})
 }

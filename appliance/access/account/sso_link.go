@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/access/right"
+	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/identity"
@@ -54,7 +55,7 @@ func (s *Service) link(ctx context.Context, tx *store.Tx, by string, p room.Pers
 	} else if err != nil {
 		return 0, err
 	}
-	return no, s.record(ctx, tx, by, entry("person.sso.linked", "person", p.ID),
+	return no, s.record(ctx, tx, by, audit.Done("person.sso.linked", "person", p.ID),
 		map[string]any{"name": p.Name, "issuer": id.issuer, "subject": id.subject})
 }
 
@@ -149,7 +150,7 @@ func (s *Service) UnlinkSSO(ctx context.Context, who access.Principal, person uu
 				return err
 			}
 		}
-		return s.record(ctx, tx, who.ID, entry("person.sso.unlinked", "person", p.ID), map[string]any{"name": p.Name})
+		return s.record(ctx, tx, who.ID, audit.Done("person.sso.unlinked", "person", p.ID), map[string]any{"name": p.Name})
 	})
 }
 

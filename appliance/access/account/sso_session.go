@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/room"
 	"signalbox/store"
@@ -87,5 +88,5 @@ func (s *Service) markConfirmed(ctx context.Context, tx *store.Tx, v Visitor, at
 	if err := confirmSession(tx, v.Session.ID, at); err != nil {
 		return err
 	}
-	return s.record(ctx, tx, v.Principal.ID, entry("session.confirmed", "session", v.Session.ID), map[string]any{"name": v.Person.Name})
+	return s.record(ctx, tx, v.Principal.ID, audit.Done("session.confirmed", "session", v.Session.ID), map[string]any{"name": v.Person.Name})
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/access"
+	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
@@ -259,9 +259,8 @@ func (s *Service) save(tx *store.Tx, b Bridge) error {
 }
 
 func (s *Service) record(ctx context.Context, tx *store.Tx, by room.Actor, action string, b Bridge, more map[string]any) error {
-	from := room.OriginOf(ctx)
-	who := access.Principal{ID: cmp.Or(from.Principal, by.ParticipantID()), SourceIP: from.SourceIP, UserAgent: from.UserAgent}
+	who := cmp.Or(room.OriginOf(ctx).Principal, by.ParticipantID())
 	metadata := map[string]any{"name": b.Name, "kind": b.Kind}
 	maps.Copy(metadata, more)
-	return access.Record(tx, s.o.Audit, who, action, 0, "bridge", b.ID.String(), metadata)
+	return room.Audit(ctx, tx, s.o.Audit, who, audit.Done(action, "bridge", b.ID), metadata)
 }

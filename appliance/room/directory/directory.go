@@ -6,8 +6,8 @@
 package directory
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"maps"
 	"strings"
@@ -18,7 +18,6 @@ import (
 
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
-	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/timeline"
@@ -99,18 +98,8 @@ func (d *Directory) record(ctx context.Context, tx *store.Tx, by room.Actor, act
 	metadata map[string]any) error {
 	meta := map[string]any{"actor": string(by.Kind), "actor_name": by.Name}
 	maps.Copy(meta, metadata)
-	b, err := json.Marshal(meta)
-	if err != nil {
-		return fault.Wrap(fault.Internal, err, "encode audit metadata of %s", action)
-	}
-	from := room.OriginOf(ctx)
-	who := from.Principal
-	if who == "" {
-		who = by.ParticipantID()
-	}
-	return d.audit.Append(tx, audit.Entry{UserID: &who, Action: action, TargetType: targetType,
-		TargetID: optional.Of(target.String()), Result: audit.Success, Outcome: audit.Allow, Metadata: b,
-		SourceIP: optional.Of(from.SourceIP), UserAgent: optional.Of(from.UserAgent)})
+	who := cmp.Or(room.OriginOf(ctx).Principal, by.ParticipantID())
+	return room.Audit(ctx, tx, d.audit, who, audit.Done(action, targetType, target), meta)
 }
 
 // changed hints, once the transaction is durable or may be, the people in the room who watch their rooms, and then whoever watches

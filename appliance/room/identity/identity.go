@@ -4,15 +4,12 @@ package identity
 
 import (
 	"context"
-	"encoding/json"
 	"time"
 
 	"github.com/google/uuid"
 
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/clock"
-	"signalbox/appliance/kit/fault"
-	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/room"
@@ -103,24 +100,9 @@ func New(st store.Lane, log *audit.Log, keys Keys, o Options) *Identity {
 // record audits a change.
 func (d *Identity) record(ctx context.Context, tx *store.Tx, by room.Actor, action, targetType string, target uuid.UUID,
 	metadata map[string]any) error {
-	return d.append(ctx, tx, by, audit.Entry{Action: action, TargetType: targetType, TargetID: optional.Of(target.String()),
-		Result: audit.Success, Outcome: audit.Allow}, metadata)
-}
-
-// append adds an audit row of the actor and the request's origin.
-func (d *Identity) append(ctx context.Context, tx *store.Tx, by room.Actor, e audit.Entry, metadata map[string]any) error {
-	if metadata != nil {
-		meta, err := json.Marshal(metadata)
-		if err != nil {
-			return fault.Wrap(fault.Internal, err, "encode audit metadata of %s", e.Action)
-		}
-		e.Metadata = meta
-	}
-	from := room.OriginOf(ctx)
-	who := from.Principal
+	who := room.OriginOf(ctx).Principal
 	if who == "" && by.ID != uuid.Nil {
 		who = by.ParticipantID()
 	}
-	e.UserID, e.SourceIP, e.UserAgent = optional.Of(who), optional.Of(from.SourceIP), optional.Of(from.UserAgent)
-	return d.log.Append(tx, e)
+	return room.Audit(ctx, tx, d.log, who, audit.Done(action, targetType, target), metadata)
 }

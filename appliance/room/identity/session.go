@@ -167,7 +167,7 @@ func (d *Identity) LoginFailed(ctx context.Context, p room.Person, reason string
 	facts := map[string]any{"known": p.No != 0, "reason": reason}
 	maps.Copy(facts, more)
 	err := d.st.Update(context.WithoutCancel(ctx), "audit failed login", func(tx *store.Tx) error {
-		return d.append(ctx, tx, room.Actor{}, e, facts)
+		return room.Audit(ctx, tx, d.log, room.OriginOf(ctx).Principal, e, facts)
 	})
 	if err != nil {
 		d.opts.Trouble("audit failed login", err)

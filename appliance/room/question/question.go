@@ -6,14 +6,12 @@ package question
 
 import (
 	"context"
-	"encoding/json"
 	"time"
 
 	"github.com/google/uuid"
 
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/clock"
-	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/redact"
 	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/room"
@@ -80,15 +78,9 @@ type Service struct {
 // record leaves an audit row, without the text, which must stay erasable. by is uuid.Nil for the server itself.
 func (s *Service) record(ctx context.Context, tx *store.Tx, q *Question, by uuid.UUID, action string, fields map[string]any) error {
 	fields["code"], fields["asked_by"], fields["room_id"], fields["sha256"] = q.Code, q.AgentName, q.Room.ID, q.digest
-	metadata, err := json.Marshal(fields)
-	if err != nil {
-		return err
+	e := audit.Done(action, "question", q.ID)
+	if by == uuid.Nil {
+		return s.Audit.AppendWith(tx, e, fields)
 	}
-	e := audit.Entry{Action: action, TargetType: "question", TargetID: new(q.ID.String()), Metadata: metadata,
-		Result: audit.Success, Outcome: audit.Allow}
-	if by != uuid.Nil {
-		from := room.OriginOf(ctx)
-		e.UserID, e.SourceIP, e.UserAgent = new(by.String()), optional.Of(from.SourceIP), optional.Of(from.UserAgent)
-	}
-	return s.Audit.Append(tx, e)
+	return room.Audit(ctx, tx, s.Audit, by.String(), e, fields)
 }
