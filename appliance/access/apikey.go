@@ -78,11 +78,8 @@ func (d *Directory) CreateAPIKey(ctx context.Context, who Principal, n NewAPIKey
 		return APIKey{}, secret.Text{}, err
 	}
 	text := secret.NewAPIKey()
-	k, hash, err := d.keyRecord(n, text, who.ID)
-	if err != nil {
-		return APIKey{}, secret.Text{}, err
-	}
-	err = d.st.Update(ctx, "create api key", func(tx *store.Tx) error { return d.storeKey(tx, who, &k, n, hash) })
+	k, hash := d.keyRecord(n, text, who.ID)
+	err := d.st.Update(ctx, "create api key", func(tx *store.Tx) error { return d.storeKey(tx, who, &k, n, hash) })
 	if err != nil {
 		return APIKey{}, secret.Text{}, err
 	}
@@ -90,14 +87,10 @@ func (d *Directory) CreateAPIKey(ctx context.Context, who Principal, n NewAPIKey
 }
 
 // keyRecord makes the record of a key and the hash that proves it.
-func (d *Directory) keyRecord(n NewAPIKey, text secret.Text, by string) (APIKey, string, error) {
-	id, err := uuid.NewRandom()
-	if err != nil {
-		return APIKey{}, "", err
-	}
-	k := APIKey{ID: id, Name: n.Name, Prefix: text.Reveal()[:keyPrefixLen], Role: n.Role, Scopes: n.Scopes,
+func (d *Directory) keyRecord(n NewAPIKey, text secret.Text, by string) (APIKey, string) {
+	k := APIKey{ID: uuid.New(), Name: n.Name, Prefix: text.Reveal()[:keyPrefixLen], Role: n.Role, Scopes: n.Scopes,
 		ProjectID: n.ProjectID, CreatedBy: by}
-	return k, secret.APIKeyHash(d.secrets.Current.Reveal(), text.Reveal()), nil
+	return k, secret.APIKeyHash(d.secrets.Current.Reveal(), text.Reveal())
 }
 
 func (d *Directory) storeKey(tx *store.Tx, who Principal, k *APIKey, n NewAPIKey, hash string) error {
@@ -203,10 +196,7 @@ func (d *Directory) EnsureAdminKey(ctx context.Context, text secret.Text) error 
 			minKeyLen, maxCredential)
 	}
 	n := NewAPIKey{Name: "admin", Role: Admin, Scopes: DefaultScopes(Admin)}
-	k, hash, err := d.keyRecord(n, text, "first start")
-	if err != nil {
-		return err
-	}
+	k, hash := d.keyRecord(n, text, "first start")
 	return d.st.Update(ctx, "create first api key", func(tx *store.Tx) error {
 		if any, err := anyAPIKey(tx); err != nil || any {
 			return err

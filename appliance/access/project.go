@@ -243,12 +243,8 @@ func (d *Directory) CreateProject(ctx context.Context, who Principal, n NewProje
 	return p, nil
 }
 
-func (d *Directory) createProject(tx *store.Tx, who Principal, p *Project) error {
-	id, err := uuid.NewRandom()
-	if err != nil {
-		return err
-	}
-	p.ID, p.CreatedAt, p.UpdatedAt = id, tx.Now(), tx.Now()
+func (d *Directory) createProject(tx *store.Tx, who Principal, p *Project) (err error) {
+	p.ID, p.CreatedAt, p.UpdatedAt = uuid.New(), tx.Now(), tx.Now()
 	if p.No, err = InsertProject(tx, *p); err != nil {
 		return slugTaken(err, p.Slug)
 	}

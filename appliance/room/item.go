@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-
-	"signalbox/appliance/kit/fault"
 )
 
 // ChannelType is the kind of a room (rooms D.1).
@@ -190,11 +188,5 @@ func (c *Cast) Member(agentNo int64) *Member {
 // MaxUnread is how many of a room's newest unread messages are counted, and searched for mentions.
 const MaxUnread = 100
 
-// NewID makes an id that sorts by its time.
-func NewID() (uuid.UUID, error) {
-	id, err := uuid.NewV7()
-	if err != nil {
-		return uuid.Nil, fault.Wrap(fault.Internal, err, "make an id")
-	}
-	return id, nil
-}
+// NewID makes an id that sorts by its time. Only reading random bytes could fail, and crypto/rand never returns an error.
+func NewID() uuid.UUID { return uuid.Must(uuid.NewV7()) }

@@ -66,9 +66,7 @@ func (d *Directory) CreateDocument(ctx context.Context, by room.Actor, id uuid.U
 	if err := checkDocument(doc); err != nil {
 		return Document{}, err
 	}
-	if doc.ID, err = room.NewID(); err != nil {
-		return Document{}, err
-	}
+	doc.ID = room.NewID()
 	err = d.st.Update(ctx, "create room document", func(tx *store.Tx) error {
 		r, err := Readable(tx, by, id)
 		if err != nil {

@@ -51,10 +51,7 @@ func (d *Directory) CreateGroup(ctx context.Context, by room.Actor, n NewGroup) 
 	if err := checkText("color", n.Color, 0, maxColor); err != nil {
 		return Group{}, err
 	}
-	g = Group{Name: n.Name, Description: n.Description, Color: n.Color, OwnerNo: by.OwnerNo}
-	if g.ID, err = room.NewID(); err != nil {
-		return Group{}, err
-	}
+	g = Group{ID: room.NewID(), Name: n.Name, Description: n.Description, Color: n.Color, OwnerNo: by.OwnerNo}
 	err = d.st.Update(ctx, "create room group", func(tx *store.Tx) (err error) {
 		g.CreatedAt = tx.Now()
 		if g.ParentNo, err = parentGroup(tx, n.Parent); err != nil {

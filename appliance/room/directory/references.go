@@ -58,11 +58,8 @@ func (d *Directory) CreateReference(ctx context.Context, by room.Actor, n NewRef
 		return Reference{}, fault.Field("write_visibility",
 			"must be public for a reference that nobody owns: its maker has no owner")
 	}
-	var err error
-	if r.ID, err = room.NewID(); err != nil {
-		return Reference{}, err
-	}
-	err = d.st.Update(ctx, "create reference", func(tx *store.Tx) (err error) {
+	r.ID = room.NewID()
+	err := d.st.Update(ctx, "create reference", func(tx *store.Tx) (err error) {
 		r.CreatedAt, r.UpdatedAt = tx.Now(), tx.Now()
 		if r.No, err = insertReference(tx, r); err != nil {
 			return err

@@ -116,7 +116,7 @@ func (n *NewRoom) room(by room.Actor) (r room.Room, err error) {
 	if n.RequestID != "" {
 		r.ID, err = n.requestID(by)
 	} else {
-		r.ID, err = room.NewID()
+		r.ID = room.NewID()
 	}
 	return r, err
 }

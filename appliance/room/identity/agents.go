@@ -34,13 +34,8 @@ func (d *Identity) Register(ctx context.Context, by Registrant, n NewAgent) (Reg
 
 // registerAll registers all the agents or none.
 func (d *Identity) registerAll(ctx context.Context, by Registrant, all []NewAgent) ([]Registered, error) {
-	ids := make([]uuid.UUID, len(all))
 	for i := range all {
-		err := all[i].check()
-		if err == nil {
-			ids[i], err = room.NewID()
-		}
-		if err != nil {
+		if err := all[i].check(); err != nil {
 			return nil, err
 		}
 	}
@@ -60,7 +55,7 @@ func (d *Identity) registerAll(ctx context.Context, by Registrant, all []NewAgen
 			return err
 		}
 		for i := range all {
-			if out[i], err = d.register(ctx, tx, by, &all[i], ids[i]); err != nil {
+			if out[i], err = d.register(ctx, tx, by, &all[i]); err != nil {
 				return err
 			}
 		}
@@ -72,7 +67,7 @@ func (d *Identity) registerAll(ctx context.Context, by Registrant, all []NewAgen
 	return out, nil
 }
 
-func (d *Identity) register(ctx context.Context, tx *store.Tx, by Registrant, n *NewAgent, id uuid.UUID) (Registered, error) {
+func (d *Identity) register(ctx context.Context, tx *store.Tx, by Registrant, n *NewAgent) (Registered, error) {
 	parent, err := parentOf(tx, by, n)
 	if err != nil {
 		return Registered{}, err
@@ -82,7 +77,7 @@ func (d *Identity) register(ctx context.Context, tx *store.Tx, by Registrant, n 
 	out.Agent, err = AgentByName(tx, n.Name)
 	switch {
 	case fault.Is(err, fault.NotFound):
-		out.Agent = n.agent(id, by.Owner, parent)
+		out.Agent = n.agent(by.Owner, parent)
 		out.Agent.KeySetAt, out.Agent.CreatedAt, out.Agent.UpdatedAt = tx.Now(), tx.Now(), tx.Now()
 		if out.Agent.No, err = insertAgent(tx, out.Agent, hash); err != nil {
 			return Registered{}, err
@@ -131,8 +126,8 @@ func parentOf(tx *store.Tx, by Registrant, n *NewAgent) (int64, error) {
 }
 
 // agent is the new agent, open to its owner alone unless the registration says otherwise.
-func (n *NewAgent) agent(id uuid.UUID, owner room.Person, parent int64) room.Agent {
-	a := room.Agent{ID: id, Name: n.Name, OwnerNo: owner.No, OwnerID: owner.ID, OwnerName: owner.Name,
+func (n *NewAgent) agent(owner room.Person, parent int64) room.Agent {
+	a := room.Agent{ID: room.NewID(), Name: n.Name, OwnerNo: owner.No, OwnerID: owner.ID, OwnerName: owner.Name,
 		OwnerAdmin: owner.Role == room.RoleAdmin, Policy: room.OwnerOnly()}
 	n.replace(&a, parent)
 	return a

@@ -55,13 +55,9 @@ func (d *Identity) CreateKey(ctx context.Context, by room.Actor, n NewKey) (Key,
 	if err := d.mayCreateKey(by, &n); err != nil {
 		return Key{}, secret.Text{}, err
 	}
-	id, err := room.NewID()
-	if err != nil {
-		return Key{}, secret.Text{}, err
-	}
-	k := Key{ID: id, Kind: n.Kind, Label: n.Label}
+	k := Key{ID: room.NewID(), Kind: n.Kind, Label: n.Label}
 	text := secret.NewRoomKey()
-	err = d.st.Update(ctx, "create registration key", func(tx *store.Tx) error {
+	err := d.st.Update(ctx, "create registration key", func(tx *store.Tx) error {
 		owner, err := d.keyOwner(ctx, tx, by, n)
 		if err != nil {
 			return err

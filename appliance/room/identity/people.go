@@ -56,19 +56,14 @@ func (d *Identity) CreatePerson(ctx context.Context, by room.Actor, n NewPerson)
 
 // person checks the fields and gives the person an id.
 func (n NewPerson) person() (room.Person, error) {
-	p := room.Person{Kind: room.PersonOrdinary, Name: strings.TrimSpace(n.Name), Role: n.Role, ByRoomInvitation: n.ByRoomInvitation}
-	if p.Role == "" {
-		p.Role = room.RoleUser
-	}
+	p := room.Person{ID: room.NewID(), Kind: room.PersonOrdinary, Name: strings.TrimSpace(n.Name), Role: cmp.Or(n.Role, room.RoleUser),
+		ByRoomInvitation: n.ByRoomInvitation}
 	err := checkLine("name", p.Name, 1, maxName)
 	if err == nil {
 		p.Email, err = newEmail(n.Email)
 	}
 	if err == nil {
 		err = checkRole(p.Role)
-	}
-	if err == nil {
-		p.ID, err = room.NewID()
 	}
 	return p, err
 }
@@ -151,12 +146,9 @@ func (d *Identity) ensurePerson(ctx context.Context, tx *store.Tx, kind room.Per
 		return p, err
 	}
 	// Neither is an admin: their agents would be too (rooms A.6), and make themselves at home in every private room.
-	p = room.Person{Kind: kind, Name: "Operator", Email: OperatorEmail, Role: room.RoleUser}
+	p = room.Person{ID: room.NewID(), Kind: kind, Name: "Operator", Email: OperatorEmail, Role: room.RoleUser}
 	if kind == room.PersonBootstrap {
 		p.Name, p.Email = "Bootstrap", BootstrapEmail
-	}
-	if p.ID, err = room.NewID(); err != nil {
-		return p, err
 	}
 	return p, d.insertPerson(ctx, tx, room.Platform(), &p, Secrets{})
 }

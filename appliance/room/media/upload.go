@@ -179,11 +179,7 @@ func (u *Upload) Save(ctx context.Context) (_ []room.Attachment, err error) {
 	}
 	saved := make([]Record, len(u.files))
 	for i, f := range u.files {
-		id, err := uuid.NewRandom()
-		if err != nil {
-			return nil, err
-		}
-		saved[i] = Record{ID: id, Digest: f.digest, Size: f.size, Mimetype: f.mimetype, Filename: f.filename,
+		saved[i] = Record{ID: uuid.New(), Digest: f.digest, Size: f.size, Mimetype: f.mimetype, Filename: f.filename,
 			SenderKind: u.by.Kind, SenderNo: u.by.No}
 	}
 	err = m.st.Update(ctx, "media_save", func(tx *store.Tx) error {

@@ -40,12 +40,8 @@ func (t *Timeline) Append(tx *store.Tx, cast *room.Cast, n NewItem, a feed.Audie
 }
 
 // append is Append at a known end of the log, which it moves.
-func (t *Timeline) append(tx *store.Tx, cast *room.Cast, spot *Spot, n NewItem, a feed.Audience) (room.Item, error) {
-	id, err := uuid.NewV7()
-	if err != nil {
-		return room.Item{}, fault.Wrap(fault.Internal, err, "make the id of a room item")
-	}
-	it := room.Item{RoomNo: cast.Room.No, Position: spot.Position + 1, ID: id, Kind: n.Kind, SenderKind: n.Sender.Kind,
+func (t *Timeline) append(tx *store.Tx, cast *room.Cast, spot *Spot, n NewItem, a feed.Audience) (it room.Item, err error) {
+	it = room.Item{RoomNo: cast.Room.No, Position: spot.Position + 1, ID: room.NewID(), Kind: n.Kind, SenderKind: n.Sender.Kind,
 		SenderNo: n.Sender.No, SenderID: n.Sender.ParticipantID(), SenderName: senderName(n), OnBehalfOf: n.OnBehalfOf,
 		Body: n.Body, ThreadNo: n.ThreadNo, ThreadID: n.ThreadID, Automatic: n.Automatic, RequestID: n.RequestID,
 		At: after(tx.Now(), spot.At), OverTurnLimit: spot.overTurnLimit(n)}
