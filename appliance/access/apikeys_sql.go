@@ -14,15 +14,10 @@ const selectAPIKeys = `SELECT k.id, k.name, k.prefix, k.role, k.scopes, p.id, k.
 
 // scanAPIKey returns the hash as it is stored too.
 func scanAPIKey(row *store.Row) (k APIKey, hash string, err error) {
-	var project, person uuid.NullUUID
 	var expires, used, revoked time.Time
-	err = row.Scan(&k.ID, &k.Name, &k.Prefix, &k.Role, store.JSON(&k.Scopes), &project, &k.CreatedBy, &k.CreatedAt, &expires,
-		&used, &revoked, &hash, &person)
+	err = row.Scan(&k.ID, &k.Name, &k.Prefix, &k.Role, store.JSON(&k.Scopes), &k.ProjectID, &k.CreatedBy, &k.CreatedAt, &expires,
+		&used, &revoked, &hash, &k.PersonID)
 	k.ExpiresAt, k.LastUsedAt, k.RevokedAt = store.TimeOrNil(expires), store.TimeOrNil(used), store.TimeOrNil(revoked)
-	k.PersonID = person.UUID
-	if project.Valid {
-		k.ProjectID = &project.UUID
-	}
 	return k, hash, err
 }
 
@@ -52,14 +47,10 @@ func anyAPIKey(tx store.Reader) (any bool, err error) {
 
 // insertAPIKey stores a key under the hash of its text.
 func insertAPIKey(tx *store.Tx, k APIKey, hash string) error {
-	scopes, err := JSONList(k.Scopes)
-	if err != nil {
-		return err
-	}
 	return tx.Do(`INSERT INTO api_keys (id, name, prefix, key_hash, role, scopes, project_no, created_by, created_at,
 		expires_at, person_no)
 		VALUES (?,?,?,?,?,?,(SELECT project_no FROM projects WHERE id = ?),?,?,?,(SELECT person_no FROM people WHERE id = ?))`,
-		k.ID, k.Name, k.Prefix, hash, string(k.Role), scopes, nullID(k.ProjectID), k.CreatedBy, k.CreatedAt,
+		k.ID, k.Name, k.Prefix, hash, string(k.Role), store.JSON(k.Scopes), nullID(k.ProjectID), k.CreatedBy, k.CreatedAt,
 		store.TimeOrNull(k.ExpiresAt), k.PersonID)
 }
 
@@ -77,11 +68,7 @@ func revokeAPIKey(tx *store.Tx, id uuid.UUID) (bool, error) {
 
 // setAPIKeyScopes reports whether the key had other scopes.
 func setAPIKeyScopes(tx *store.Tx, id uuid.UUID, scopes []string) (bool, error) {
-	list, err := JSONList(scopes)
-	if err != nil {
-		return false, err
-	}
-	res, err := tx.Exec(`UPDATE api_keys SET scopes = ?1 WHERE id = ?2 AND scopes <> ?1`, list, id)
+	res, err := tx.Exec(`UPDATE api_keys SET scopes = ?1 WHERE id = ?2 AND scopes <> ?1`, store.JSON(scopes), id)
 	return res.RowsAffected() > 0, err
 }
 

@@ -31,12 +31,8 @@ const selectMemberships = `SELECT m.membership_no, coalesce(m.project_no, 0), u.
 	FROM memberships m JOIN people u ON u.person_no = m.person_no LEFT JOIN projects p ON p.project_no = m.project_no`
 
 func scanMembership(row *store.Row) (m Membership, err error) {
-	var project uuid.NullUUID
-	err = row.Scan(&m.no, &m.projectNo, &m.PersonID, &m.Name, &m.Email, &m.Disabled, &project, &m.ProjectSlug, &m.Role,
+	err = row.Scan(&m.no, &m.projectNo, &m.PersonID, &m.Name, &m.Email, &m.Disabled, &m.ProjectID, &m.ProjectSlug, &m.Role,
 		&m.CreatedAt, &m.UpdatedAt, &m.source)
-	if project.Valid {
-		m.ProjectID = &project.UUID
-	}
 	return m, err
 }
 

@@ -11,13 +11,8 @@ import (
 // queryLinks finds links that have not expired and lead to no archived project.
 func queryLinks(tx store.Reader, where string, args ...any) ([]Link, error) {
 	return store.List(tx, func(row *store.Row) (l Link, err error) {
-		var project, into uuid.NullUUID
-		err = row.Scan(&l.ID, &l.Purpose, &l.Email, &l.since, &l.DropsFactor, &l.Role, &l.projectNo, &project, &l.Project, &l.MadeBy,
-			&l.CreatedAt, &l.ExpiresAt, &into, &l.Guest, &l.identityNo)
-		l.RoomID = into.UUID
-		if project.Valid {
-			l.ProjectID = &project.UUID
-		}
+		err = row.Scan(&l.ID, &l.Purpose, &l.Email, &l.since, &l.DropsFactor, &l.Role, &l.projectNo, &l.ProjectID, &l.Project, &l.MadeBy,
+			&l.CreatedAt, &l.ExpiresAt, &l.RoomID, &l.Guest, &l.identityNo)
 		return l, err
 	}, `SELECT l.id, l.purpose, l.email, l.since, l.drops_factor, l.role, coalesce(l.project_no, 0), p.id, coalesce(p.slug, ''), l.made_by,
 		l.created_at, l.expires_at, l.room_id, l.guest, coalesce(l.identity_no, 0)

@@ -35,10 +35,8 @@ const (
 )
 
 func scanMessage(row *store.Row) (m message, err error) {
-	var orderID uuid.NullUUID
 	err = row.Scan(&m.id, &m.rootID, &m.itemNo, &m.threadNo, &m.itemID, &m.part, &m.authorID, &m.history, &m.deleted, &m.editedAt, &m.createdAt,
-		&orderID, &m.statusDigest)
-	m.orderID = orderID.UUID
+		&m.orderID, &m.statusDigest)
 	return m, err
 }
 
@@ -106,10 +104,8 @@ const entryColumns = `SELECT o.entry_no, o.key, o.action, coalesce(o.item_no, 0)
 	o.rejection, o.created_at, o.order_id FROM bridge_outbox o LEFT JOIN room_items i USING (item_no) `
 
 func scanEntry(row *store.Row) (e entry, err error) {
-	var orderID uuid.NullUUID
 	err = row.Scan(&e.no, &e.key, &e.action, &e.itemNo, &e.itemID, &e.part, &e.advice, &e.rootID, &e.firstAttempt, &e.rejection, &e.createdAt,
-		&orderID)
-	e.orderID = orderID.UUID
+		&e.orderID)
 	return e, err
 }
 

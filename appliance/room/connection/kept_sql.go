@@ -7,14 +7,8 @@ import (
 // keptConnections reads every row.
 func keptConnections(tx store.Reader) ([]KeptRow, error) {
 	return store.All(tx, func(row *store.Row) (r KeptRow, err error) {
-		var state string
-		if err := row.Scan(&r.AgentNo, &r.AgentID, &r.AgentName, &r.Suspended, &state); err != nil {
-			return r, err
-		}
-		if err := store.FromJSON(state, &r.Kept); err != nil {
-			return r, err
-		}
-		return r, nil
+		err = row.Scan(&r.AgentNo, &r.AgentID, &r.AgentName, &r.Suspended, store.JSON(&r.Kept))
+		return r, err
 	}, `SELECT a.room_agent_no, a.id, a.name, coalesce(p.agents_suspended OR p.guest, 0), c.state
 		FROM room_connections c JOIN room_agents a ON a.room_agent_no = c.room_agent_no
 		LEFT JOIN people p ON p.person_no = a.owner_no`)
@@ -27,13 +21,9 @@ func keptRoleExists(tx store.Reader, roomNo int64, name string) (exists bool, er
 
 // keepConnections replaces the agent's row. It does nothing for an agent that was deleted.
 func keepConnections(tx *store.Tx, agentNo int64, k Kept) error {
-	state, err := store.JSONText(k)
-	if err != nil {
-		return err
-	}
 	return tx.Do(`INSERT INTO room_connections (room_agent_no, state)
 		SELECT room_agent_no, ? FROM room_agents WHERE room_agent_no = ?
-		ON CONFLICT DO UPDATE SET state = excluded.state`, state, agentNo)
+		ON CONFLICT DO UPDATE SET state = excluded.state`, store.JSON(k), agentNo)
 }
 
 func forgetConnections(tx *store.Tx, agentNo int64) error {

@@ -22,15 +22,8 @@ const fromMembers = identity.FromAgents + ` JOIN room_members m ON m.room_agent_
 
 func queryMembers(tx store.Reader, query string, args ...any) ([]room.Member, error) {
 	return store.List(tx, func(row *store.Row) (m room.Member, err error) {
-		var r identity.AgentRow
-		dest := append(r.Dest(), &m.Alias, &m.Listening, &m.JoinedPosition, &m.JoinedAt)
-		if err := row.Scan(dest...); err != nil {
-			return m, err
-		}
-		if m.Agent, err = r.Agent(); err != nil {
-			return m, err
-		}
-		return m, nil
+		m.Agent, err = identity.ScanAgent(row, &m.Alias, &m.Listening, &m.JoinedPosition, &m.JoinedAt)
+		return m, err
 	}, query, args...)
 }
 
@@ -84,12 +77,8 @@ func personIn(tx store.Reader, roomNo, personNo int64) (in, manager bool, err er
 // peopleIn returns the people in the room by name.
 func peopleIn(tx store.Reader, roomNo int64) ([]room.PersonMember, error) {
 	return store.List(tx, func(row *store.Row) (m room.PersonMember, err error) {
-		var r identity.PersonRow
-		if err := row.Scan(append(r.Dest(), &m.Manager, &m.JoinedPosition, &m.JoinedAt)...); err != nil {
-			return m, err
-		}
-		m.Person = r.Person()
-		return m, nil
+		m.Person, err = identity.ScanPerson(row, &m.Manager, &m.JoinedPosition, &m.JoinedAt)
+		return m, err
 	}, `SELECT `+identity.PersonColumns+`, `+managerSQL+`, m.joined_position, m.joined_at
 		FROM room_people m JOIN people p ON p.person_no = m.person_no WHERE m.room_no = ? ORDER BY p.name, p.person_no`, roomNo)
 }

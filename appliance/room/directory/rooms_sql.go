@@ -20,40 +20,23 @@ const roomJoins = ` LEFT JOIN people p ON p.person_no = r.owner_no
 
 const fromRooms = ` FROM rooms r` + roomJoins
 
-// roomRow is where a room's columns are scanned to.
-type roomRow struct {
-	r            room.Room
-	owner, group uuid.NullUUID
-	archived     time.Time
-}
-
-func (d *roomRow) dest() []any {
-	r := &d.r
-	return []any{&r.No, &r.ID, &r.Name, &r.Description, &r.Instructions, &r.Channel, &r.Chat, &r.OwnerNo, &d.owner,
-		&r.GroupNo, &d.group, &r.GroupName, &r.ReadVisibility, &r.WriteVisibility, &r.InternalOnly, &r.LastPosition,
-		&r.CastRevision, &d.archived, &r.CreatedAt, &r.UpdatedAt, &r.TurnLimit, &r.Bridge}
-}
-
-func (d *roomRow) room() room.Room {
-	d.r.OwnerID, d.r.GroupID, d.r.ArchivedAt = d.owner.UUID, d.group.UUID, store.TimeOrNil(d.archived)
-	return d.r
+// scanRoom reads roomColumns, and any columns after them.
+func scanRoom(row *store.Row, more ...any) (r room.Room, err error) {
+	var archived time.Time
+	err = row.Scan(append([]any{&r.No, &r.ID, &r.Name, &r.Description, &r.Instructions, &r.Channel, &r.Chat, &r.OwnerNo, &r.OwnerID,
+		&r.GroupNo, &r.GroupID, &r.GroupName, &r.ReadVisibility, &r.WriteVisibility, &r.InternalOnly, &r.LastPosition,
+		&r.CastRevision, &archived, &r.CreatedAt, &r.UpdatedAt, &r.TurnLimit, &r.Bridge}, more...)...)
+	r.ArchivedAt = store.TimeOrNil(archived)
+	return r, err
 }
 
 func queryRooms(tx store.Reader, query string, args ...any) ([]room.Room, error) {
-	return store.List(tx, func(row *store.Row) (room.Room, error) {
-		var r roomRow
-		if err := row.Scan(r.dest()...); err != nil {
-			return room.Room{}, err
-		}
-		return r.room(), nil
-	}, query, args...)
+	return store.List(tx, func(row *store.Row) (room.Room, error) { return scanRoom(row) }, query, args...)
 }
 
 // selectRoom finds a room that is not deleted.
 func selectRoom(tx store.Reader, id uuid.UUID) (room.Room, error) {
-	var row roomRow
-	err := tx.QueryRow(`SELECT `+roomColumns+fromRooms+` WHERE r.id = ? AND r.deleted_at IS NULL`, id).Scan(row.dest()...)
-	return row.room(), err
+	return scanRoom(tx.QueryRow(`SELECT `+roomColumns+fromRooms+` WHERE r.id = ? AND r.deleted_at IS NULL`, id))
 }
 
 // roomsBetween returns rooms whose ids lie in [from, to], at most limit; with deleted ones when asked to.
@@ -162,26 +145,22 @@ func purgeRoom(tx *store.Tx, roomNo int64, limit int) (removed int, done bool, e
 const groupColumns = `g.room_group_no, g.id, g.name, g.description, coalesce(g.owner_no, 0), g.created_at, g.color,
 	coalesce(g.parent_no, 0)`
 
-func groupDest(g *Group) []any {
-	return []any{&g.No, &g.ID, &g.Name, &g.Description, &g.OwnerNo, &g.CreatedAt, &g.Color, &g.ParentNo}
+func scanGroup(row *store.Row) (g Group, err error) {
+	err = row.Scan(&g.No, &g.ID, &g.Name, &g.Description, &g.OwnerNo, &g.CreatedAt, &g.Color, &g.ParentNo)
+	return g, err
 }
 
 // selectGroup finds a group by id or by name.
-func selectGroup(tx store.Reader, idOrName string) (g Group, err error) {
-	if id, perr := uuid.Parse(idOrName); perr == nil {
-		err = tx.QueryRow(`SELECT `+groupColumns+` FROM room_groups g WHERE g.id = ?`, id).Scan(groupDest(&g)...)
-		return g, err
+func selectGroup(tx store.Reader, idOrName string) (Group, error) {
+	if id, err := uuid.Parse(idOrName); err == nil {
+		return scanGroup(tx.QueryRow(`SELECT `+groupColumns+` FROM room_groups g WHERE g.id = ?`, id))
 	}
-	err = tx.QueryRow(`SELECT `+groupColumns+` FROM room_groups g WHERE g.name = ?`, idOrName).Scan(groupDest(&g)...)
-	return g, err
+	return scanGroup(tx.QueryRow(`SELECT `+groupColumns+` FROM room_groups g WHERE g.name = ?`, idOrName))
 }
 
 // selectGroups returns the groups by name.
 func selectGroups(tx store.Reader) ([]Group, error) {
-	return store.List(tx, func(row *store.Row) (g Group, err error) {
-		err = row.Scan(groupDest(&g)...)
-		return g, err
-	}, `SELECT `+groupColumns+` FROM room_groups g ORDER BY g.name`)
+	return store.List(tx, scanGroup, `SELECT `+groupColumns+` FROM room_groups g ORDER BY g.name`)
 }
 
 // groupDepth counts a group and those above it.

@@ -9,23 +9,19 @@ import (
 
 const roleColumns = `room_role_no, room_no, name, exclusive, instructions, created_at, updated_at`
 
-func roleDest(r *room.RoleDef) []any {
-	return []any{&r.No, &r.RoomNo, &r.Name, &r.Exclusive, &r.Instructions, &r.CreatedAt, &r.UpdatedAt}
+func scanRole(row *store.Row) (r room.RoleDef, err error) {
+	err = row.Scan(&r.No, &r.RoomNo, &r.Name, &r.Exclusive, &r.Instructions, &r.CreatedAt, &r.UpdatedAt)
+	return r, err
 }
 
 // selectRole finds a role by name, case aside.
-func selectRole(tx store.Reader, roomNo int64, name string) (role room.RoleDef, err error) {
-	err = tx.QueryRow(`SELECT `+roleColumns+` FROM room_roles WHERE room_no = ? AND name = ?`, roomNo, name).
-		Scan(roleDest(&role)...)
-	return role, err
+func selectRole(tx store.Reader, roomNo int64, name string) (room.RoleDef, error) {
+	return scanRole(tx.QueryRow(`SELECT `+roleColumns+` FROM room_roles WHERE room_no = ? AND name = ?`, roomNo, name))
 }
 
 // selectRoles returns the roles of the room by name.
 func selectRoles(tx store.Reader, roomNo int64) ([]room.RoleDef, error) {
-	return store.List(tx, func(row *store.Row) (role room.RoleDef, err error) {
-		err = row.Scan(roleDest(&role)...)
-		return role, err
-	}, `SELECT `+roleColumns+` FROM room_roles WHERE room_no = ? ORDER BY name`, roomNo)
+	return store.List(tx, scanRole, `SELECT `+roleColumns+` FROM room_roles WHERE room_no = ? ORDER BY name`, roomNo)
 }
 
 // insertRoleRow stores a role.
@@ -48,14 +44,9 @@ func deleteRole(tx *store.Tx, roleNo int64) error {
 // selectLinks returns the links from the room by the target's name, without those to deleted rooms.
 func selectLinks(tx store.Reader, roomNo int64) ([]Link, error) {
 	return store.List(tx, func(row *store.Row) (l Link, err error) {
-		var target roomRow
-		dest := append([]any{&l.Room.No, &l.Room.ID, &l.Room.Name, &l.Label, &l.CreatedAt}, target.dest()...)
-		if err := row.Scan(dest...); err != nil {
-			return l, err
-		}
-		l.Target = target.room()
-		return l, nil
-	}, `SELECT s.room_no, s.id, s.name, l.label, l.created_at, `+roomColumns+`
+		l.Target, err = scanRoom(row, &l.Room.No, &l.Room.ID, &l.Room.Name, &l.Label, &l.CreatedAt)
+		return l, err
+	}, `SELECT `+roomColumns+`, s.room_no, s.id, s.name, l.label, l.created_at
 		FROM room_links l JOIN rooms s ON s.room_no = l.room_no JOIN rooms r ON r.room_no = l.target_room_no`+roomJoins+`
 		WHERE l.room_no = ? AND r.deleted_at IS NULL ORDER BY r.name, r.room_no`, roomNo)
 }
@@ -75,24 +66,21 @@ func deleteLink(tx *store.Tx, roomNo, targetNo int64) (bool, error) {
 const referenceColumns = `f.room_reference_no, f.id, f.type, f.name, f.description, f.instructions, f.value,
 	coalesce(f.owner_no, 0), f.read_visibility, f.write_visibility, f.created_at, f.updated_at`
 
-func referenceDest(f *Reference) []any {
-	return []any{&f.No, &f.ID, &f.Type, &f.Name, &f.Description, &f.Instructions, &f.Value, &f.OwnerNo, &f.ReadVisibility,
-		&f.WriteVisibility, &f.CreatedAt, &f.UpdatedAt}
+func scanReference(row *store.Row) (f Reference, err error) {
+	err = row.Scan(&f.No, &f.ID, &f.Type, &f.Name, &f.Description, &f.Instructions, &f.Value, &f.OwnerNo, &f.ReadVisibility,
+		&f.WriteVisibility, &f.CreatedAt, &f.UpdatedAt)
+	return f, err
 }
 
 // selectReference finds a reference.
-func selectReference(tx store.Reader, id uuid.UUID) (f Reference, err error) {
-	err = tx.QueryRow(`SELECT `+referenceColumns+` FROM room_references f WHERE f.id = ?`, id).Scan(referenceDest(&f)...)
-	return f, err
+func selectReference(tx store.Reader, id uuid.UUID) (Reference, error) {
+	return scanReference(tx.QueryRow(`SELECT `+referenceColumns+` FROM room_references f WHERE f.id = ?`, id))
 }
 
 // selectReferences returns references by name: those that the actor may read, or those attached to the room when roomNo is
 // not 0.
 func selectReferences(tx store.Reader, roomNo int64, by room.Actor) ([]Reference, error) {
-	return store.List(tx, func(row *store.Row) (f Reference, err error) {
-		err = row.Scan(referenceDest(&f)...)
-		return f, err
-	}, `SELECT `+referenceColumns+` FROM room_references f
+	return store.List(tx, scanReference, `SELECT `+referenceColumns+` FROM room_references f
 		WHERE CASE WHEN ?1 <> 0 THEN EXISTS (SELECT 1 FROM room_reference_uses u
 				WHERE u.room_no = ?1 AND u.room_reference_no = f.room_reference_no)
 			ELSE ?2 OR f.read_visibility = 'public' OR f.owner_no = ?3 END
@@ -120,10 +108,8 @@ const documentColumns = `d.room_document_no, d.id, r.room_no, r.id, r.name, d.na
 const fromDocuments = ` FROM room_documents d JOIN rooms r ON r.room_no = d.room_no`
 
 func scanDocument(row *store.Row) (d Document, err error) {
-	var by uuid.NullUUID
 	err = row.Scan(&d.No, &d.ID, &d.Room.No, &d.Room.ID, &d.Room.Name, &d.Name, &d.Description, &d.Instructions, &d.Scope, &d.Size,
-		&by, &d.CreatedAt, &d.UpdatedAt, &d.Content)
-	d.CreatedBy = by.UUID
+		&d.CreatedBy, &d.CreatedAt, &d.UpdatedAt, &d.Content)
 	return d, err
 }
 

@@ -5,7 +5,6 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 	"signalbox/store"
 )
@@ -97,10 +96,7 @@ func selectMissed(tx store.Reader, agentNo, roomNo, base, through int64) (int64,
 // queryNumber runs a query for one number, 0 where there is none.
 func queryNumber(tx store.Reader, query string, args ...any) (n int64, err error) {
 	err = tx.QueryRow(query, args...).Scan(&n)
-	if fault.Is(err, fault.NotFound) {
-		return 0, nil
-	}
-	return n, err
+	return n, store.NoRowIsZero(err)
 }
 
 // scanEvent reads the columns of an event.

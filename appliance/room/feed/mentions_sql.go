@@ -24,10 +24,7 @@ func MarkHandled(tx *store.Tx, agentNo int64, sequences []int64) error {
 	if len(sequences) == 0 {
 		return nil
 	}
-	list, err := store.JSONText(sequences)
-	if err != nil {
-		return err
-	}
+	list := store.JSON(sequences)
 	if err := tx.Do(`INSERT OR IGNORE INTO room_handled (room_agent_no, sequence) SELECT ?1, value FROM json_each(?2)
 		WHERE value >= (SELECT min(sequence) FROM room_events WHERE room_agent_no = ?1)`, agentNo, list); err != nil {
 		return err

@@ -3,23 +3,17 @@ package grant
 import (
 	"github.com/google/uuid"
 
-	"signalbox/appliance/kit/optional"
 	"signalbox/store"
 )
 
-func queryGrants(tx store.Reader, rest string, args ...any) (all []Grant, err error) {
-	err = store.Each(tx, func(row *store.Row) error {
-		var g Grant
-		var project uuid.NullUUID
-		err := row.Scan(&g.ID, &g.AgentID, &g.AgentName, &g.Room.No, &g.Room.ID, &g.Room.Name, &g.projectNo, &project, &g.Project,
+func queryGrants(tx store.Reader, rest string, args ...any) ([]Grant, error) {
+	return store.All(tx, func(row *store.Row) (g Grant, err error) {
+		err = row.Scan(&g.ID, &g.AgentID, &g.AgentName, &g.Room.No, &g.Room.ID, &g.Room.Name, &g.projectNo, &g.ProjectID, &g.Project,
 			&g.CreatedBy, &g.CreatedAt)
-		g.ProjectID = optional.Of(project.UUID)
-		all = append(all, g)
-		return err
+		return g, err
 	}, `SELECT g.id, a.id, a.name, r.room_no, r.id, r.name, p.project_no, p.id, p.slug, g.created_by, g.created_at FROM room_grants g
 		CROSS JOIN room_agents a ON a.room_agent_no = g.room_agent_no CROSS JOIN rooms r ON r.room_no = g.room_no
 		LEFT JOIN projects p ON p.project_no = g.project_no `+rest, args...)
-	return all, err
 }
 
 func selectAll(tx store.Reader) ([]Grant, error) {

@@ -22,9 +22,5 @@ func ApproversOf(tx store.Reader, agentNo int64) (out Approvers, err error) {
 }
 
 func updateApprovers(tx *store.Tx, agentNo int64, users []uuid.UUID) error {
-	list, err := store.JSONText(users)
-	if err != nil {
-		return err
-	}
-	return tx.Do(`UPDATE room_agents SET approvers = iif(?1, ?2, NULL) WHERE room_agent_no = ?3`, len(users) > 0, list, agentNo)
+	return tx.Do(`UPDATE room_agents SET approvers = iif(?1, ?2, NULL) WHERE room_agent_no = ?3`, len(users) > 0, store.JSON(users), agentNo)
 }

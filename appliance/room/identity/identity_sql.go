@@ -18,44 +18,23 @@ const PersonColumns = `p.person_no, p.id, p.kind, p.name, p.email, iif(p.guest, 
 	EXISTS (SELECT 1 FROM sso_identities sso WHERE sso.person_no = p.person_no), p.suspension, p.unverified_email,
 	(SELECT max(sso.confirmed_at) FROM sso_identities sso WHERE sso.person_no = p.person_no)`
 
-// PersonRow is where a person's columns are scanned to.
-type PersonRow struct {
-	p                   room.Person
-	disabled, confirmed time.Time
-}
-
-// Dest is what Scan takes.
-func (r *PersonRow) Dest() []any {
-	p := &r.p
-	return []any{&p.No, &p.ID, &p.Kind, &p.Name, &p.Email, &p.Role, &p.HasPassword, &r.disabled, &p.CreatedAt, &p.UpdatedAt,
-		&p.ByRoomInvitation, &p.HasSSO, &p.Suspension, &p.UnverifiedEmail, &r.confirmed}
-}
-
-// Person is what was scanned.
-func (r *PersonRow) Person() room.Person {
-	r.p.DisabledAt = store.TimeOrNil(r.disabled)
-	r.p.SSOConfirmedAt = store.TimeOrNil(r.confirmed)
-	return r.p
+// ScanPerson reads PersonColumns, and any columns after them.
+func ScanPerson(row *store.Row, more ...any) (p room.Person, err error) {
+	var disabled, confirmed time.Time
+	err = row.Scan(append([]any{&p.No, &p.ID, &p.Kind, &p.Name, &p.Email, &p.Role, &p.HasPassword, &disabled, &p.CreatedAt, &p.UpdatedAt,
+		&p.ByRoomInvitation, &p.HasSSO, &p.Suspension, &p.UnverifiedEmail, &confirmed}, more...)...)
+	p.DisabledAt, p.SSOConfirmedAt = store.TimeOrNil(disabled), store.TimeOrNil(confirmed)
+	return p, err
 }
 
 // queryPerson finds one person; where names the row.
 func queryPerson(tx store.Reader, where string, args ...any) (room.Person, error) {
-	var row PersonRow
-	if err := tx.QueryRow(`SELECT `+PersonColumns+` FROM people p WHERE `+where, args...).Scan(row.Dest()...); err != nil {
-		return room.Person{}, err
-	}
-	return row.Person(), nil
+	return ScanPerson(tx.QueryRow(`SELECT `+PersonColumns+` FROM people p WHERE `+where, args...))
 }
 
 // QueryPeople runs a query that selects PersonColumns.
 func QueryPeople(tx store.Reader, query string, args ...any) ([]room.Person, error) {
-	return store.List(tx, func(row *store.Row) (room.Person, error) {
-		var r PersonRow
-		if err := row.Scan(r.Dest()...); err != nil {
-			return room.Person{}, err
-		}
-		return r.Person(), nil
-	}, query, args...)
+	return store.List(tx, func(row *store.Row) (room.Person, error) { return ScanPerson(row) }, query, args...)
 }
 
 // PersonByID finds a person.
@@ -79,27 +58,17 @@ func personOfKind(tx store.Reader, kind room.PersonKind) (room.Person, error) {
 }
 
 // personSecrets finds what a sign-in is checked against, by the e-mail address in lower case.
-func personSecrets(tx store.Reader, email string) (room.Person, Secrets, error) {
-	var row PersonRow
-	var s Secrets
-	err := tx.QueryRow(`SELECT `+PersonColumns+`, coalesce(p.password_hash, ''), p.sessions_after FROM people p
-		WHERE p.email = ?`, email).Scan(append(row.Dest(), &s.PasswordHash, &s.SessionsAfter)...)
-	if err != nil {
-		return room.Person{}, Secrets{}, err
-	}
-	return row.Person(), s, nil
+func personSecrets(tx store.Reader, email string) (p room.Person, s Secrets, err error) {
+	row := tx.QueryRow(`SELECT `+PersonColumns+`, coalesce(p.password_hash, ''), p.sessions_after FROM people p
+		WHERE p.email = ?`, email)
+	p, err = ScanPerson(row, &s.PasswordHash, &s.SessionsAfter)
+	return p, s, err
 }
 
 // personSessions returns a person and the time before which its cookies are void.
-func personSessions(tx store.Reader, id uuid.UUID) (room.Person, time.Time, error) {
-	var row PersonRow
-	var after time.Time
-	err := tx.QueryRow(`SELECT `+PersonColumns+`, p.sessions_after FROM people p WHERE p.id = ?`, id).
-		Scan(append(row.Dest(), &after)...)
-	if err != nil {
-		return room.Person{}, time.Time{}, err
-	}
-	return row.Person(), after, nil
+func personSessions(tx store.Reader, id uuid.UUID) (p room.Person, after time.Time, err error) {
+	p, err = ScanPerson(tx.QueryRow(`SELECT `+PersonColumns+`, p.sessions_after FROM people p WHERE p.id = ?`, id), &after)
+	return p, after, err
 }
 
 // listPeople returns at most limit people above number after, in the order they were made.
@@ -221,7 +190,7 @@ func revokeKey(tx *store.Tx, id uuid.UUID) (bool, error) {
 	return res.RowsAffected() == 1, err
 }
 
-// AgentColumns and FromAgents give what AgentRow takes. An owner who is disabled is no admin. A guest's agents are
+// AgentColumns and FromAgents give what ScanAgent takes. An owner who is disabled is no admin. A guest's agents are
 // suspended: they would show their owner other rooms, and list every agent.
 const AgentColumns = `a.room_agent_no, a.id, a.name, coalesce(a.owner_no, 0), o.id, coalesce(o.name, ''),
 	coalesce(o.role = 'admin' AND o.disabled_at IS NULL, 0), coalesce(a.parent_no, 0), coalesce(a.agent_type, ''),
@@ -231,62 +200,38 @@ const AgentColumns = `a.room_agent_no, a.id, a.name, coalesce(a.owner_no, 0), o.
 
 const FromAgents = ` FROM room_agents a LEFT JOIN people o ON o.person_no = a.owner_no`
 
-// AgentRow is where an agent's columns are scanned to.
-type AgentRow struct {
-	a                                room.Agent
-	owner                            uuid.NullUUID
-	profile, tools, models, metadata string
-	policy                           *string
-}
-
-// Dest is what Scan takes.
-func (r *AgentRow) Dest() []any {
-	a := &r.a
-	return []any{&a.No, &a.ID, &a.Name, &a.OwnerNo, &r.owner, &a.OwnerName, &a.OwnerAdmin, &a.ParentNo, &a.Type,
-		&a.Description, &a.DisplayName, &a.IconURL, &a.ConnectorType, &r.profile, &r.tools, &r.models, &r.metadata, &r.policy,
-		&a.KeySetAt, &a.CreatedAt, &a.UpdatedAt, &a.Suspended, &a.OwnerGuest, &a.Mode, &a.Watched}
-}
-
-// Agent is what was scanned.
-func (r *AgentRow) Agent() (room.Agent, error) {
-	a := &r.a
-	a.OwnerID = r.owner.UUID
-	a.Profile.Commands = NoCommands()
-	if err := store.FromJSON(r.profile, &a.Profile); err != nil {
+// ScanAgent reads AgentColumns, and any columns after them.
+func ScanAgent(row *store.Row, more ...any) (a room.Agent, err error) {
+	var profile, tools, models, metadata string
+	var policy *string
+	err = row.Scan(append([]any{&a.No, &a.ID, &a.Name, &a.OwnerNo, &a.OwnerID, &a.OwnerName, &a.OwnerAdmin, &a.ParentNo, &a.Type,
+		&a.Description, &a.DisplayName, &a.IconURL, &a.ConnectorType, &profile, &tools, &models, &metadata, &policy,
+		&a.KeySetAt, &a.CreatedAt, &a.UpdatedAt, &a.Suspended, &a.OwnerGuest, &a.Mode, &a.Watched}, more...)...)
+	if err != nil {
 		return room.Agent{}, err
 	}
-	a.RawProfile, a.Tools = json.RawMessage(r.profile), json.RawMessage(r.tools)
-	a.Models, a.Metadata = json.RawMessage(r.models), json.RawMessage(r.metadata)
-	if r.policy != nil {
-		p, err := room.ParsePolicy([]byte(*r.policy))
-		if err != nil {
+	a.Profile.Commands = NoCommands()
+	if err := store.FromJSON(profile, &a.Profile); err != nil {
+		return room.Agent{}, err
+	}
+	a.RawProfile, a.Tools = json.RawMessage(profile), json.RawMessage(tools)
+	a.Models, a.Metadata = json.RawMessage(models), json.RawMessage(metadata)
+	if policy != nil {
+		if a.Policy, err = room.ParsePolicy([]byte(*policy)); err != nil {
 			return room.Agent{}, fault.Wrap(fault.Internal, err, "decode the policy of an agent")
 		}
-		a.Policy = p
 	}
-	return *a, nil
+	return a, nil
 }
 
 // queryAgent finds one agent; where names the row.
 func queryAgent(tx store.Reader, where string, args ...any) (room.Agent, error) {
-	var row AgentRow
-	err := tx.QueryRow(`SELECT `+AgentColumns+FromAgents+` WHERE `+where, args...).Scan(row.Dest()...)
-	if err != nil {
-		return room.Agent{}, err
-	}
-	return row.Agent()
+	return ScanAgent(tx.QueryRow(`SELECT `+AgentColumns+FromAgents+` WHERE `+where, args...))
 }
 
 // agentByHash finds an agent by the hash of its key, with the hash it is stored under.
-func agentByHash(tx store.Reader, hash string) (room.Agent, string, error) {
-	var row AgentRow
-	var stored string
-	err := tx.QueryRow(`SELECT `+AgentColumns+`, a.key_hash`+FromAgents+` WHERE a.key_hash = ?`, hash).
-		Scan(append(row.Dest(), &stored)...)
-	if err != nil {
-		return room.Agent{}, "", err
-	}
-	a, err := row.Agent()
+func agentByHash(tx store.Reader, hash string) (a room.Agent, stored string, err error) {
+	a, err = ScanAgent(tx.QueryRow(`SELECT `+AgentColumns+`, a.key_hash`+FromAgents+` WHERE a.key_hash = ?`, hash), &stored)
 	return a, stored, err
 }
 
@@ -324,13 +269,8 @@ func listAgents(tx store.Reader, f AgentFilter, limit int) ([]room.Agent, error)
 
 // QueryAgents lists the agents of a condition.
 func QueryAgents(tx store.Reader, where string, args ...any) ([]room.Agent, error) {
-	return store.List(tx, func(row *store.Row) (room.Agent, error) {
-		var r AgentRow
-		if err := row.Scan(r.Dest()...); err != nil {
-			return room.Agent{}, err
-		}
-		return r.Agent()
-	}, `SELECT `+AgentColumns+FromAgents+` WHERE `+where, args...)
+	return store.List(tx, func(row *store.Row) (room.Agent, error) { return ScanAgent(row) },
+		`SELECT `+AgentColumns+FromAgents+` WHERE `+where, args...)
 }
 
 // RoomsOfAgent returns the rooms that the agent is a member of, by number.

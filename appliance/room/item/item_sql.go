@@ -27,11 +27,10 @@ const fromItems = ` FROM room_items i LEFT JOIN room_items t ON t.item_no = i.th
 // scan reads itemColumns, and any columns after them.
 func scan(row *store.Row, more ...any) (i room.Item, err error) {
 	var attachments string
-	var threadID uuid.NullUUID
 	err = row.Scan(append([]any{&i.No, &i.RoomNo, &i.Position, &i.ID, &i.Kind, &i.SenderKind, &i.SenderNo, &i.SenderID, &i.SenderName,
-		&i.OnBehalfOf, &i.Body, &i.ThreadNo, &threadID, &attachments, &i.Automatic, &i.RequestID, &i.At, &i.OverTurnLimit,
+		&i.OnBehalfOf, &i.Body, &i.ThreadNo, &i.ThreadID, &attachments, &i.Automatic, &i.RequestID, &i.At, &i.OverTurnLimit,
 		&i.EditedAt, &i.DeletedAt, &i.Erasing}, more...)...)
-	i.Body, i.ThreadID = room.ShownBody(i.SenderKind, i.Body), threadID.UUID
+	i.Body = room.ShownBody(i.SenderKind, i.Body)
 	if attachments != "" {
 		i.Attachments = json.RawMessage(attachments)
 	}
@@ -103,11 +102,7 @@ func Between(tx store.Reader, roomNo, threadNo, from, downTo int64, limit int) (
 
 // ByNos returns the items with the numbers, newest first.
 func ByNos(tx store.Reader, nos []int64) ([]room.Item, error) {
-	list, err := store.JSONText(nos)
-	if err != nil {
-		return nil, err
-	}
-	items, _, err := Query(tx, len(nos), `WHERE i.item_no IN (SELECT value FROM json_each(?)) ORDER BY i.item_no DESC`, list)
+	items, _, err := Query(tx, len(nos), `WHERE i.item_no IN (SELECT value FROM json_each(?)) ORDER BY i.item_no DESC`, store.JSON(nos))
 	return items, err
 }
 
@@ -121,17 +116,14 @@ func Insert(tx *store.Tx, i room.Item, digest []byte) (int64, error) {
 	if err := tx.Do(`UPDATE rooms SET last_position = ? WHERE room_no = ?`, i.Position, i.RoomNo); err != nil {
 		return 0, err
 	}
-	var sum any
-	if digest != nil {
-		sum = digest
-	}
 	res, err := tx.Exec(`INSERT INTO room_items (room_no, position, id, kind, sender_kind, sender_no, sender_id, sender_name,
 		on_behalf_of, body, thread_root_no, attachments, automatic, request_id, request_digest, created_at, ahead, over_turn_limit, streak)
 		VALUES (?,?,?,?,?,?,?,?,nullif(?,''),?,?,nullif(?,''),?,nullif(?,''),?,?,?,?,
 			coalesce((SELECT streak + 1 FROM room_items
 				WHERE ?5 = 'person' AND room_no = ?1 AND position = ?2 - 1 AND sender_kind = ?5 AND sender_no = ?6), 0))`,
 		i.RoomNo, i.Position, i.ID, i.Kind, i.SenderKind, i.SenderNo, i.SenderID, i.SenderName, i.OnBehalfOf, i.Body,
-		store.OrNull(i.ThreadNo), string(i.Attachments), i.Automatic, i.RequestID, sum, i.At, i.At.Sub(tx.Now()).Microseconds(), i.OverTurnLimit)
+		store.OrNull(i.ThreadNo), string(i.Attachments), i.Automatic, i.RequestID, store.BytesOrNull(digest), i.At,
+		i.At.Sub(tx.Now()).Microseconds(), i.OverTurnLimit)
 	return res.LastInsertID(), err
 }
 

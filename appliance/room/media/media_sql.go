@@ -12,15 +12,11 @@ import (
 
 const mediaColumns = `room_media_no, id, room_no, sha256, size, mimetype, filename, sender_kind, sender_no, created_at`
 
-func scanMedia(row *store.Row) (Record, error) {
-	var r Record
+func scanMedia(row *store.Row) (r Record, err error) {
 	var digest []byte
-	if err := row.Scan(&r.No, &r.ID, &r.RoomNo, &digest, &r.Size, &r.Mimetype, &r.Filename, &r.SenderKind, &r.SenderNo,
-		&r.CreatedAt); err != nil {
-		return r, err
-	}
+	err = row.Scan(&r.No, &r.ID, &r.RoomNo, &digest, &r.Size, &r.Mimetype, &r.Filename, &r.SenderKind, &r.SenderNo, &r.CreatedAt)
 	copy(r.Digest[:], digest)
-	return r, nil
+	return r, err
 }
 
 // selectRoom is the number of a room that is not deleted; NotFound when there is none.

@@ -31,11 +31,7 @@ func selectByCode(tx store.Reader, roomNo int64, code string) (Question, error) 
 }
 
 func selectAmong(tx store.Reader, itemNos []int64) ([]Question, error) {
-	list, err := store.JSONText(itemNos)
-	if err != nil {
-		return nil, err
-	}
-	return store.All(tx, scanQuestion, sqlQuestion+` WHERE q.item_no IN (SELECT value FROM json_each(?))`, list)
+	return store.All(tx, scanQuestion, sqlQuestion+` WHERE q.item_no IN (SELECT value FROM json_each(?))`, store.JSON(itemNos))
 }
 
 func selectOpen(tx store.Reader) ([]Question, error) { return store.All(tx, scanQuestion, sqlOpen) }

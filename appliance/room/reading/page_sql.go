@@ -52,10 +52,6 @@ const sqlFirstAnswer = `SELECT min(i.item_no) FROM room_items i
 
 // selectThreads sums up for a reader those of the roots that have replies.
 func selectThreads(tx store.Reader, roomNo int64, r Range, roots []int64) ([]Thread, error) {
-	list, err := store.JSONText(roots)
-	if err != nil {
-		return nil, err
-	}
 	const read = `coalesce(k.read_position, max(m.read_position, m.joined_position))` // NULL unless the reader is a member
 	return store.List(tx, func(row *store.Row) (t Thread, err error) {
 		var sender, lastSender room.ActorKind
@@ -78,14 +74,13 @@ func selectThreads(tx store.Reader, roomNo int64, r Range, roots []int64) ([]Thr
 			WHERE thread_root_no = t.item_no AND `+item.NoCardNoticeSQL+`)
 		LEFT JOIN room_people m ON m.room_no = ?1 AND m.person_no = ?2
 		LEFT JOIN room_thread_marks k ON k.room_no = ?1 AND k.person_no = ?2 AND k.thread_no = t.item_no
-		WHERE t.item_no IN (SELECT value FROM json_each(?3)) ORDER BY t.item_no`, roomNo, r.ReaderNo, list, room.MaxUnread, cmp.Or(r.MaxReplies, -1))
+		WHERE t.item_no IN (SELECT value FROM json_each(?3)) ORDER BY t.item_no`, roomNo, r.ReaderNo, store.JSON(roots), room.MaxUnread,
+		cmp.Or(r.MaxReplies, -1))
 }
 
 // selectWaitingRoots finds the threads with a pending proposal, and those of the reader's newest unread replies.
 func selectWaitingRoots(tx store.Reader, roomNo, readerNo int64) ([]int64, error) {
-	return store.List(tx, func(row *store.Row) (no int64, err error) {
-		err = row.Scan(&no)
-		return no, err
-	}, sqlProposalThreads+` UNION SELECT thread_root_no FROM room_items WHERE item_no IN (`+sqlUnreadItems+`) AND +thread_root_no IS NOT NULL`,
+	return store.Column[int64](tx,
+		sqlProposalThreads+` UNION SELECT thread_root_no FROM room_items WHERE item_no IN (`+sqlUnreadItems+`) AND +thread_root_no IS NOT NULL`,
 		roomNo, readerNo, room.MaxUnread)
 }

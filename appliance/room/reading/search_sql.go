@@ -61,10 +61,8 @@ func eachSearchable(tx store.Reader, in searchScope, from, to int64, fn func(key
 }
 
 func selectHit(tx store.Reader, itemNo int64) (h Hit, err error) {
-	var thread uuid.NullUUID
 	err = tx.QueryRow(`SELECT i.id, t.id, r.room_no, r.id, r.name, i.position, i.sender_name, i.created_at FROM room_items i
 		LEFT JOIN room_items t ON t.item_no = i.thread_root_no JOIN rooms r ON r.room_no = i.room_no WHERE i.item_no = ?`, itemNo).
-		Scan(&h.ID, &thread, &h.Room.No, &h.Room.ID, &h.Room.Name, &h.Position, &h.SenderName, &h.At)
-	h.ThreadID = thread.UUID
+		Scan(&h.ID, &h.ThreadID, &h.Room.No, &h.Room.ID, &h.Room.Name, &h.Position, &h.SenderName, &h.At)
 	return h, err
 }

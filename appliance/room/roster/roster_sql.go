@@ -4,8 +4,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/google/uuid"
-
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 	"signalbox/store"
@@ -19,18 +17,13 @@ func castRevision(tx store.Reader, roomNo int64) (int64, error) {
 // selectCast reads a room with its members and roles: only what the room's cast_revision covers, and what never changes.
 func selectCast(tx store.Reader, roomNo int64) (*room.Cast, error) {
 	c := &room.Cast{}
-	var groupNo *int64
-	var groupID uuid.NullUUID
 	var archived time.Time
-	err := tx.QueryRow(`SELECT r.room_no, r.id, r.name, r.channel_type, r.chat, r.room_group_no, g.id, r.archived_at,
+	err := tx.QueryRow(`SELECT r.room_no, r.id, r.name, r.channel_type, r.chat, coalesce(r.room_group_no, 0), g.id, r.archived_at,
 		r.cast_revision, r.created_at, `+room.PairingSQL+` FROM rooms r LEFT JOIN room_groups g ON g.room_group_no = r.room_group_no
-		WHERE r.room_no = ?`, roomNo).Scan(&c.Room.No, &c.Room.ID, &c.Room.Name, &c.Room.Channel, &c.Room.Chat, &groupNo,
-		&groupID, &archived, &c.Room.CastRevision, &c.Room.CreatedAt, &c.Room.Bridge)
+		WHERE r.room_no = ?`, roomNo).Scan(&c.Room.No, &c.Room.ID, &c.Room.Name, &c.Room.Channel, &c.Room.Chat, &c.Room.GroupNo,
+		&c.Room.GroupID, &archived, &c.Room.CastRevision, &c.Room.CreatedAt, &c.Room.Bridge)
 	if err != nil {
 		return nil, err
-	}
-	if groupNo != nil {
-		c.Room.GroupNo, c.Room.GroupID = *groupNo, groupID.UUID
 	}
 	c.Room.ArchivedAt = store.TimeOrNil(archived)
 	if c.Members, err = queryMembers(tx, roomNo); err != nil {
@@ -50,13 +43,11 @@ func queryMembers(tx store.Reader, roomNo int64) ([]room.Member, error) {
 	out := make([]room.Member, 0, n)
 	err := store.Each(tx, func(row *store.Row) (err error) {
 		var m room.Member
-		var ownerNo *int64
-		var ownerID uuid.NullUUID
 		var profile, verbs string
-		var policy, alias *string
+		var policy *string
 		a := &m.Agent
-		if err := row.Scan(&a.No, &a.ID, &a.Name, &ownerNo, &ownerID, &a.Profile.ConnectionModel, &profile, &policy,
-			&alias, &m.Listening, &m.JoinedPosition, &m.JoinedAt, &a.Mode, &verbs, &a.AllowsBridgeGuests); err != nil {
+		if err := row.Scan(&a.No, &a.ID, &a.Name, &a.OwnerNo, &a.OwnerID, &a.Profile.ConnectionModel, &profile, &policy,
+			&m.Alias, &m.Listening, &m.JoinedPosition, &m.JoinedAt, &a.Mode, &verbs, &a.AllowsBridgeGuests); err != nil {
 			return err
 		}
 		a.Verbs = SplitVerbs(verbs)
@@ -77,16 +68,10 @@ func queryMembers(tx store.Reader, roomNo int64) ([]room.Member, error) {
 				policies[*policy] = a.Policy
 			}
 		}
-		if ownerNo != nil {
-			a.OwnerNo, a.OwnerID = *ownerNo, ownerID.UUID
-		}
-		if alias != nil {
-			m.Alias = *alias
-		}
 		out = append(out, m)
 		return nil
-	}, `SELECT a.room_agent_no, a.id, a.name, a.owner_no, p.id, a.connection_model, a.profile, a.policy,
-		m.alias, m.listening, m.joined_position, m.joined_at, a.order_mode, a.verbs,
+	}, `SELECT a.room_agent_no, a.id, a.name, coalesce(a.owner_no, 0), p.id, a.connection_model, a.profile, a.policy,
+		coalesce(m.alias, ''), m.listening, m.joined_position, m.joined_at, a.order_mode, a.verbs,
 		EXISTS (SELECT 1 FROM bridge_agents ba CROSS JOIN bridge_pairs bp
 			USING (bridge_no) WHERE ba.room_agent_no = m.room_agent_no AND bp.room_no = m.room_no)
 		FROM room_members m JOIN room_agents a ON a.room_agent_no = m.room_agent_no

@@ -32,26 +32,22 @@ const (
 )
 
 func scanOrder(row *store.Row) (o order, err error) {
-	var parentID uuid.NullUUID
 	var requesterID string
 	by := &o.Requester
-	err = row.Scan(&o.No, &o.ID, &parentID, &o.parentNo,
+	err = row.Scan(&o.No, &o.ID, &o.ParentID, &o.parentNo,
 		&by.Kind, &by.No, &requesterID, &by.Name, &by.Guest, &o.requesterDisabled, &by.OwnerNo,
 		&o.AgentNo, &o.AgentID, &o.AgentName, &o.Mode, &o.RoomNo, &o.MessageNo, &o.ThreadNo, &o.MessageID, &o.ThreadID, &o.ItemNo,
 		&o.State, &o.Hold, &o.Reason, &o.StoppedBy, &o.ExitStatus, &o.Progress, &o.runNo, &o.Question,
 		&o.Edited, &o.Unreachable, &o.MayContinue, &o.isHandOff, &o.CreatedAt, &o.StartedAt, &o.EndedAt, &o.writtenAt, &o.stoppedAt,
 		&o.askedAt, &o.sentBy, &o.restored, &o.archived, &o.direct, &o.host, &o.sequence, &o.isReturned, &o.Replied, &o.PausedByNo)
-	o.ParentID, o.Merged = parentID.UUID, o.runNo != o.No
+	o.Merged = o.runNo != o.No
 	by.ID, _ = uuid.Parse(requesterID) // the platform has none
 	return o, err
 }
 
 func insertOrder(tx *store.Tx, o *order) (int64, error) {
 	by := o.Requester
-	alsoFor, err := store.JSONText(append([]int64{}, o.alsoFor...))
-	if err != nil {
-		return 0, err
-	}
+	alsoFor := store.JSON(append([]int64{}, o.alsoFor...))
 	res, err := tx.Exec(`INSERT INTO room_orders (id, room_agent_no, room_no, thread_no, item_no, message_no, parent_no, is_hand_off,
 			requester_kind, requester_no, requester_id, requester_name, floor, state, hold, created_at, written_at, also_for, stopped_by, paused_by_no)
 		SELECT ?, room_agent_no, ?, ?, ?, ?, nullif(?, 0), ?, ?, ?, ?, ?, floor, 'queued', ?, ?, ?, ?, ?, ?
@@ -87,10 +83,7 @@ func selectOrdersOf(tx store.Reader, itemNo int64) ([]order, error) {
 }
 
 func selectLatestOrdersOf(tx store.Reader, messageNos []int64) ([]order, error) {
-	list, err := store.JSONText(append([]int64{}, messageNos...))
-	if err != nil {
-		return nil, err
-	}
+	list := store.JSON(append([]int64{}, messageNos...))
 	return store.All(tx, scanOrder, allOrders+`WHERE u.order_no IN (SELECT max(n.order_no) FROM json_each(?) j
 		CROSS JOIN room_orders n ON n.message_no = j.value GROUP BY n.message_no, n.room_agent_no) ORDER BY u.order_no`, list)
 }

@@ -30,10 +30,7 @@ func selectRunsOf(tx store.Reader, agentNo int64) ([]order, error) {
 // selectNextOrder finds the agent's oldest queued order that can start, or that must end. A script has one run at a time, and a
 // conversation one in each thread or direct chat.
 func selectNextOrder(tx store.Reader, agentNo int64, g *gate) (order, error) {
-	rooms, err := store.JSONText(append([]int64{}, g.behind...))
-	if err != nil {
-		return order{}, err
-	}
+	rooms := store.JSON(append([]int64{}, g.behind...))
 	return scanOrder(tx.QueryRow(queuedOrders+` AND u.room_agent_no = ?1 AND (`+sqlAskedAt+` < ?3 OR u.floor <> a.floor OR u.hold = ''
 		AND NOT EXISTS (SELECT 1 FROM room_orders INDEXED BY room_orders_running WHERE state = 'running' AND run_no IS NULL AND room_agent_no = ?1
 			AND (a.order_mode = 'script' OR thread_no = u.thread_no OR room_no = u.room_no AND r.channel_type = 'direct'))
