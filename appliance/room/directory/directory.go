@@ -65,20 +65,10 @@ type Parts struct {
 
 // Directory keeps rooms and what belongs to them. Its methods are safe for concurrent use; those that write return only
 // when the write is durable, and have written their audit row with it.
-type Directory struct {
-	st, upkeep store.Lane
-	audit      *audit.Log
-	log        Log
-	queue      Queue
-	changes    Changes
-	hub        *wake.Hub
-}
+type Directory struct{ p Parts }
 
 // New returns a Directory of the parts; all of them are needed.
-func New(p Parts) *Directory {
-	return &Directory{st: p.Store, upkeep: p.Upkeep, audit: p.Audit, log: p.Log, queue: p.Queue, changes: p.Changes,
-		hub: p.Hub}
-}
+func New(p Parts) *Directory { return &Directory{p} }
 
 // MaxDocument is the largest document of a room, in bytes (rooms K).
 const MaxDocument = 1 << 20
@@ -99,7 +89,15 @@ func (d *Directory) record(ctx context.Context, tx *store.Tx, by room.Actor, act
 	meta := map[string]any{"actor": string(by.Kind), "actor_name": by.Name}
 	maps.Copy(meta, metadata)
 	who := cmp.Or(room.OriginOf(ctx).Principal, by.ParticipantID())
-	return room.Audit(ctx, tx, d.audit, who, audit.Done(action, targetType, target), meta)
+	return room.Audit(ctx, tx, d.p.Audit, who, audit.Done(action, targetType, target), meta)
+}
+
+// recordChange is record for a change of a room that those who watch it must see.
+func (d *Directory) recordChange(ctx context.Context, tx *store.Tx, by room.Actor, action string, r room.Room, metadata map[string]any) error {
+	if err := d.changed(tx, r.No); err != nil {
+		return err
+	}
+	return d.record(ctx, tx, by, action, "room", r.ID, metadata)
 }
 
 // changed hints, once the transaction is durable or may be, the people in the room who watch their rooms, and then whoever watches
@@ -111,9 +109,9 @@ func (d *Directory) changed(tx *store.Tx, roomNo int64) error {
 	}
 	tx.Hint(func() {
 		for _, no := range people {
-			d.hub.Wake(timeline.PersonKey{PersonNo: no})
+			d.p.Hub.Wake(timeline.PersonKey{PersonNo: no})
 		}
-		d.hub.Wake(timeline.RoomKey{RoomNo: roomNo})
+		d.p.Hub.Wake(timeline.RoomKey{RoomNo: roomNo})
 	})
 	return nil
 }
@@ -158,6 +156,17 @@ func checkName(field, s string) error {
 		return fault.Field(field, "must be one line of text without control characters")
 	}
 	return nil
+}
+
+// checkTexts checks the texts that rooms, references and documents have alike.
+func checkTexts(name, description, instructions string) error {
+	if err := checkName("name", name); err != nil {
+		return err
+	}
+	if err := checkText("description", description, 0, maxDescription); err != nil {
+		return err
+	}
+	return checkText("instructions", instructions, 0, maxInstructions)
 }
 
 // checkVisibility checks a pair (rooms A.6) and fills in what is empty.

@@ -1,7 +1,9 @@
 package directory
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -29,13 +31,7 @@ type DocumentChange struct {
 }
 
 func checkDocument(doc Document) error {
-	if err := checkName("name", doc.Name); err != nil {
-		return err
-	}
-	if err := checkText("description", doc.Description, 0, maxDescription); err != nil {
-		return err
-	}
-	if err := checkText("instructions", doc.Instructions, 0, maxInstructions); err != nil {
+	if err := checkTexts(doc.Name, doc.Description, doc.Instructions); err != nil {
 		return err
 	}
 	if !utf8.ValidString(doc.Content) || strings.ContainsRune(doc.Content, 0) {
@@ -50,11 +46,8 @@ func checkDocument(doc Document) error {
 // CreateDocument puts a text into a room. Who is in the room may, and who may write to it. A document of scope agent is
 // made by an agent, for itself.
 func (d *Directory) CreateDocument(ctx context.Context, by room.Actor, id uuid.UUID, n NewDocument) (doc Document, err error) {
-	doc = Document{Name: n.Name, Description: n.Description, Instructions: n.Instructions, Scope: n.Scope, Content: n.Content,
-		Size: len(n.Content)}
-	if doc.Scope == "" {
-		doc.Scope = ScopeRoom
-	}
+	doc = Document{Name: n.Name, Description: n.Description, Instructions: n.Instructions, Scope: cmp.Or(n.Scope, ScopeRoom),
+		Content: n.Content, Size: len(n.Content)}
 	if doc.Scope != ScopeRoom && doc.Scope != ScopeAgent {
 		return Document{}, fault.Field("scope", "must be room or agent")
 	}
@@ -67,11 +60,7 @@ func (d *Directory) CreateDocument(ctx context.Context, by room.Actor, id uuid.U
 		return Document{}, err
 	}
 	doc.ID = room.NewID()
-	err = d.st.Update(ctx, "create room document", func(tx *store.Tx) error {
-		r, err := Readable(tx, by, id)
-		if err != nil {
-			return err
-		}
+	err = d.changeRoom(ctx, "create room document", by, id, Readable, func(tx *store.Tx, r room.Room) error {
 		if err := inOrWriter(tx, by, r); err != nil {
 			return err
 		}
@@ -108,7 +97,7 @@ func inOrWriter(tx store.Reader, by room.Actor, r room.Room) error {
 
 // UpdateDocument changes a document: the agent that made it may, and who manages the room.
 func (d *Directory) UpdateDocument(ctx context.Context, by room.Actor, id uuid.UUID, c DocumentChange) (doc Document, err error) {
-	err = d.st.Update(ctx, "update room document", func(tx *store.Tx) error {
+	err = d.p.Store.Update(ctx, "update room document", func(tx *store.Tx) error {
 		if doc, err = ownDocument(tx, by, id); err != nil {
 			return err
 		}
@@ -136,7 +125,7 @@ func (d *Directory) UpdateDocument(ctx context.Context, by room.Actor, id uuid.U
 
 // DeleteDocument removes a document; who may change it may.
 func (d *Directory) DeleteDocument(ctx context.Context, by room.Actor, id uuid.UUID) error {
-	return d.st.Update(ctx, "delete room document", func(tx *store.Tx) error {
+	return d.p.Store.Update(ctx, "delete room document", func(tx *store.Tx) error {
 		doc, err := ownDocument(tx, by, id)
 		if err != nil {
 			return err
@@ -181,7 +170,7 @@ func ownDocument(tx store.Reader, by room.Actor, id uuid.UUID) (Document, error)
 // Documents returns the documents of a room that the actor may read or is in, without their content, oldest first.
 // Another agent's own documents are left out.
 func (d *Directory) Documents(ctx context.Context, by room.Actor, id uuid.UUID) (list []Document, err error) {
-	err = d.st.View(ctx, func(tx store.Reader) error {
+	err = d.p.Store.View(ctx, func(tx store.Reader) error {
 		r, err := Readable(tx, by, id)
 		if err != nil {
 			return err
@@ -192,22 +181,17 @@ func (d *Directory) Documents(ctx context.Context, by room.Actor, id uuid.UUID) 
 		}
 		may, err := MayManage(tx, by, r)
 		if err != nil {
-			return err
-		}
-		list = all[:0]
-		for _, doc := range all {
-			if doc.shownTo(by, may) {
-				list = append(list, doc)
-			}
-		}
-		return nil
+return err
+}
+list = slices.DeleteFunc(all, func(doc Document) bool { return !doc.shownTo(by, may) })
+return nil
 	})
 	return list, err
 }
 
 // Document finds a document that Documents would list, with its content.
 func (d *Directory) Document(ctx context.Context, by room.Actor, id uuid.UUID) (doc Document, err error) {
-	err = d.st.View(ctx, func(tx store.Reader) error {
+	err = d.p.Store.View(ctx, func(tx store.Reader) error {
 		if doc, err = selectDocument(tx, id); err != nil {
 			return named(err, "document %s", id)
 		}

@@ -14,7 +14,7 @@ import (
 
 // Room finds a room that the actor may read or is in.
 func (d *Directory) Room(ctx context.Context, by room.Actor, id uuid.UUID) (room.Room, error) {
-	return store.Get(ctx, d.st, func(tx store.Reader) (room.Room, error) { return Readable(tx, by, id) })
+	return store.Get(ctx, d.p.Store, func(tx store.Reader) (room.Room, error) { return Readable(tx, by, id) })
 }
 
 // Filter selects rooms of a list.
@@ -26,7 +26,7 @@ type Filter struct {
 
 // Rooms returns the rooms that the actor may read or is in, by name.
 func (d *Directory) Rooms(ctx context.Context, by room.Actor, f Filter) (rooms []room.Room, err error) {
-	err = d.st.View(ctx, func(tx store.Reader) error {
+	err = d.p.Store.View(ctx, func(tx store.Reader) error {
 		q := RoomQuery{By: by, IncludeArchived: f.IncludeArchived, Member: f.Member}
 		if f.Group != "" {
 			g, err := selectGroup(tx, f.Group)
@@ -43,14 +43,14 @@ func (d *Directory) Rooms(ctx context.Context, by room.Actor, f Filter) (rooms [
 
 // RoomsOf returns the rooms that the agent is a member of, by name.
 func (d *Directory) RoomsOf(ctx context.Context, agentNo int64, includeArchived bool) ([]room.Room, error) {
-	return store.Get(ctx, d.st, func(tx store.Reader) ([]room.Room, error) {
+	return store.Get(ctx, d.p.Store, func(tx store.Reader) ([]room.Room, error) {
 		return selectRooms(tx, RoomQuery{AgentNo: agentNo, IncludeArchived: includeArchived})
 	})
 }
 
 // RoomsOfPerson returns the rooms that the person is in, by name.
 func (d *Directory) RoomsOfPerson(ctx context.Context, personNo int64, includeArchived bool) ([]room.Room, error) {
-	return store.Get(ctx, d.st, func(tx store.Reader) ([]room.Room, error) {
+	return store.Get(ctx, d.p.Store, func(tx store.Reader) ([]room.Room, error) {
 		return selectRooms(tx, RoomQuery{PersonNo: personNo, IncludeArchived: includeArchived})
 	})
 }
@@ -61,7 +61,7 @@ const maxFound = 10
 // Find resolves what somebody typed for a room: its id, its exact name, or the start of its id (4 hex digits or more).
 // NotFound for none that the actor may read, Conflict naming the ids for several.
 func (d *Directory) Find(ctx context.Context, by room.Actor, text string) (r room.Room, err error) {
-	err = d.st.View(ctx, func(tx store.Reader) error {
+	err = d.p.Store.View(ctx, func(tx store.Reader) error {
 		found, err := candidates(tx, text)
 		if err != nil {
 			return err

@@ -52,7 +52,7 @@ func (d *Directory) CreateGroup(ctx context.Context, by room.Actor, n NewGroup) 
 		return Group{}, err
 	}
 	g = Group{ID: room.NewID(), Name: n.Name, Description: n.Description, Color: n.Color, OwnerNo: by.OwnerNo}
-	err = d.st.Update(ctx, "create room group", func(tx *store.Tx) (err error) {
+	err = d.p.Store.Update(ctx, "create room group", func(tx *store.Tx) (err error) {
 		g.CreatedAt = tx.Now()
 		if g.ParentNo, err = parentGroup(tx, n.Parent); err != nil {
 			return err
@@ -70,12 +70,12 @@ func (d *Directory) CreateGroup(ctx context.Context, by room.Actor, n NewGroup) 
 
 // Groups returns the room groups by name.
 func (d *Directory) Groups(ctx context.Context) ([]Group, error) {
-	return store.Get(ctx, d.st, selectGroups)
+	return store.Get(ctx, d.p.Store, selectGroups)
 }
 
 // Group finds a room group by id or by name, with those of its rooms that the actor may read or is in.
 func (d *Directory) Group(ctx context.Context, by room.Actor, idOrName string) (g Group, rooms []room.Room, err error) {
-	err = d.st.View(ctx, func(tx store.Reader) error {
+	err = d.p.Store.View(ctx, func(tx store.Reader) error {
 		if g, err = selectGroup(tx, idOrName); err != nil {
 			return named(err, "room group %q", idOrName)
 		}

@@ -24,7 +24,7 @@ func (d *Directory) announceInstructions(ctx context.Context, tx *store.Tx, by r
 	if after == "" {
 		verb = "removed"
 	}
-	return d.log.Notice(tx, roomNo, fmt.Sprintf("%s %s %s.", author, verb, what))
+	return d.p.Log.Notice(tx, roomNo, fmt.Sprintf("%s %s %s.", author, verb, what))
 }
 
 func instructionsOfRole(name string) string { return "the instructions of the role " + name }

@@ -21,11 +21,7 @@ type NewLink struct {
 // Link makes a link from a room to another, or gives the one that is there a new label. It needs write access to the
 // first and read access to the second.
 func (d *Directory) Link(ctx context.Context, by room.Actor, id uuid.UUID, l NewLink) error {
-	return d.st.Update(ctx, "link rooms", func(tx *store.Tx) error {
-		r, err := writable(tx, by, id)
-		if err != nil {
-			return err
-		}
+	return d.changeRoom(ctx, "link rooms", by, id, writable, func(tx *store.Tx, r room.Room) error {
 		if err := setLink(tx, by, r, l, ""); err != nil {
 			return err
 		}
@@ -33,11 +29,7 @@ func (d *Directory) Link(ctx context.Context, by room.Actor, id uuid.UUID, l New
 	})
 }
 
-func setLink(tx *store.Tx, by room.Actor, r room.Room, l NewLink, field string) error {
-	prefix := ""
-	if field != "" {
-		prefix = field + "."
-	}
+func setLink(tx *store.Tx, by room.Actor, r room.Room, l NewLink, prefix string) error {
 	if err := checkText(prefix+"label", l.Label, 0, maxLabel); err != nil {
 		return err
 	}
@@ -53,11 +45,7 @@ func setLink(tx *store.Tx, by room.Actor, r room.Room, l NewLink, field string) 
 
 // Unlink removes a link. NotFound when there is none.
 func (d *Directory) Unlink(ctx context.Context, by room.Actor, id, target uuid.UUID) error {
-	return d.st.Update(ctx, "unlink rooms", func(tx *store.Tx) error {
-		r, err := writable(tx, by, id)
-		if err != nil {
-			return err
-		}
+	return d.changeRoom(ctx, "unlink rooms", by, id, writable, func(tx *store.Tx, r room.Room) error {
 		to, err := Readable(tx, by, target)
 		if err != nil {
 			return fieldOf(err, "target_room_id")
@@ -81,7 +69,7 @@ type LinkView struct {
 
 // Links returns the links from a room that the actor may read or is in, without those to rooms that it may not know of.
 func (d *Directory) Links(ctx context.Context, by room.Actor, id uuid.UUID) (links []LinkView, err error) {
-	err = d.st.View(ctx, func(tx store.Reader) error {
+	err = d.p.Store.View(ctx, func(tx store.Reader) error {
 		r, err := Readable(tx, by, id)
 		if err != nil {
 			return err

@@ -131,12 +131,8 @@ func (d *Directory) Invite(ctx context.Context, by room.Actor, id uuid.UUID, lis
 		return nil, fault.Field("agents", "must name 1 to %d agents", maxInvited)
 	}
 	var joined []room.Member
-	err := d.st.Update(ctx, "invite", func(tx *store.Tx) error {
+	err := d.changeRoom(ctx, "invite", by, id, writable, func(tx *store.Tx, r room.Room) error {
 		joined = nil
-		r, err := writable(tx, by, id)
-		if err != nil {
-			return err
-		}
 		if err := notArchived(r); err != nil {
 			return err
 		}
@@ -183,9 +179,9 @@ func (d *Directory) join(tx *store.Tx, r room.Room, joined []room.Member) error 
 			return err
 		}
 		joined[i], actors[i] = m, m.Agent.Actor()
-		tx.AfterCommit(func() { d.changes.Joined(m.Agent.No, r.Ref()) })
+		tx.AfterCommit(func() { d.p.Changes.Joined(m.Agent.No, r.Ref()) })
 	}
-	if err := d.log.Joined(tx, r.No, actors...); err != nil {
+	if err := d.p.Log.Joined(tx, r.No, actors...); err != nil {
 		return err
 	}
 	if err := keepDirect(tx, r); err != nil {
@@ -217,12 +213,12 @@ func (d *Directory) InviteAgent(ctx context.Context, by room.Actor, id uuid.UUID
 // Remove ends an agent's membership; what waited for it of the room goes without a gap, and so do its claim, placement
 // and lease there (rooms C.7). Whoever manages the room may do it, and the agent's owner. NotFound when it is no member.
 func (d *Directory) Remove(ctx context.Context, by room.Actor, id, agentID uuid.UUID) error {
-	return d.st.Update(ctx, "remove agent from room", func(tx *store.Tx) error {
+	return d.p.Store.Update(ctx, "remove agent from room", func(tx *store.Tx) error {
 		r, m, err := d.memberFor(tx, by, id, agentID)
 		if err != nil {
 			return err
 		}
-		if err := d.log.Leaving(tx, r.No, m.Agent.No); err != nil {
+		if err := d.p.Log.Leaving(tx, r.No, m.Agent.No); err != nil {
 			return err
 		}
 		if err := d.leave(tx, m.Agent.No, r.No); err != nil {
@@ -238,10 +234,10 @@ func (d *Directory) Remove(ctx context.Context, by room.Actor, id, agentID uuid.
 
 // leave removes what waits for the agent and has the connections told.
 func (d *Directory) leave(tx *store.Tx, agentNo, roomNo int64) error {
-	if err := d.queue.Forget(tx, agentNo, roomNo); err != nil {
+	if err := d.p.Queue.Forget(tx, agentNo, roomNo); err != nil {
 		return err
 	}
-	tx.AfterCommit(func() { d.changes.Left(agentNo, roomNo) })
+	tx.AfterCommit(func() { d.p.Changes.Left(agentNo, roomNo) })
 	return d.changed(tx, roomNo)
 }
 
@@ -318,7 +314,7 @@ func (d *Directory) SetAlias(ctx context.Context, by room.Actor, id, agentID uui
 
 func (d *Directory) changeMember(ctx context.Context, by room.Actor, id, agentID uuid.UUID, action string,
 	change func(*store.Tx, room.Room, *room.Member) (any, error)) (m room.Member, err error) {
-	err = d.st.Update(ctx, "change room member", func(tx *store.Tx) error {
+	err = d.p.Store.Update(ctx, "change room member", func(tx *store.Tx) error {
 		var r room.Room
 		if r, m, err = d.memberFor(tx, by, id, agentID); err != nil {
 			return err
@@ -327,10 +323,7 @@ func (d *Directory) changeMember(ctx context.Context, by room.Actor, id, agentID
 		if err != nil {
 			return err
 		}
-		if err := d.changed(tx, r.No); err != nil {
-			return err
-		}
-		return d.record(ctx, tx, by, action, "room", id, map[string]any{"agent": m.Agent.Name, "value": value})
+		return d.recordChange(ctx, tx, by, action, r, map[string]any{"agent": m.Agent.Name, "value": value})
 	})
 	if err != nil {
 		return room.Member{}, err
@@ -340,7 +333,7 @@ func (d *Directory) changeMember(ctx context.Context, by room.Actor, id, agentID
 
 // Members returns who is in a room, each by name. It asks for no right: the caller has found the room by one that does.
 func (d *Directory) Members(ctx context.Context, id uuid.UUID) (agents []room.Member, people []room.PersonMember, err error) {
-	err = d.st.View(ctx, func(tx store.Reader) error {
+	err = d.p.Store.View(ctx, func(tx store.Reader) error {
 		r, err := roomFor(tx, id)
 		if err != nil {
 			return err
@@ -356,7 +349,7 @@ func (d *Directory) Members(ctx context.Context, id uuid.UUID) (agents []room.Me
 
 // IsMember reports whether the agent is a member of the room.
 func (d *Directory) IsMember(ctx context.Context, roomNo, agentNo int64) (in bool, err error) {
-	return store.Get(ctx, d.st, func(tx store.Reader) (bool, error) { return agentIn(tx, roomNo, agentNo) })
+	return store.Get(ctx, d.p.Store, func(tx store.Reader) (bool, error) { return agentIn(tx, roomNo, agentNo) })
 }
 
 func memberNames(members []room.Member) []string {

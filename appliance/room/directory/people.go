@@ -90,7 +90,7 @@ func (d *Directory) AddPeople(ctx context.Context, by room.Actor, id uuid.UUID,
 		return nil, fault.Field("people", "must name 1 to %d people", maxInvited)
 	}
 	var added []room.PersonMember
-	err := d.st.Update(ctx, "add people to room", func(tx *store.Tx) (err error) {
+	err := d.p.Store.Update(ctx, "add people to room", func(tx *store.Tx) (err error) {
 		added, err = d.Introduce(ctx, tx, by, id, list)
 		return err
 	})
@@ -138,13 +138,10 @@ func (d *Directory) Introduce(ctx context.Context, tx *store.Tx, by room.Actor, 
 	if len(names) == 0 {
 		return nil, nil
 	}
-	if err := d.log.Joined(tx, r.No, actors...); err != nil {
+	if err := d.p.Log.Joined(tx, r.No, actors...); err != nil {
 		return nil, err
 	}
-	if err := d.changed(tx, r.No); err != nil {
-		return nil, err
-	}
-	return added, d.record(ctx, tx, by, "room.people_added", "room", id, map[string]any{"people": some(names)})
+	return added, d.recordChange(ctx, tx, by, "room.people_added", r, map[string]any{"people": some(names)})
 }
 
 // Managed finds a room that takes people, and whose people the actor decides about.
@@ -175,7 +172,7 @@ func addPerson(tx *store.Tx, r room.Room, m room.PersonMember) (joined, changed 
 
 // RemovePerson takes a person out of a room: themselves, or by owner, manager or admin. NotFound when not in it.
 func (d *Directory) RemovePerson(ctx context.Context, by room.Actor, id, personID uuid.UUID) error {
-	return d.st.Update(ctx, "remove person from room", func(tx *store.Tx) error {
+	return d.p.Store.Update(ctx, "remove person from room", func(tx *store.Tx) error {
 		r, p, err := personFor(tx, by, id, personID)
 		if err != nil {
 			return err
@@ -184,7 +181,7 @@ func (d *Directory) RemovePerson(ctx context.Context, by room.Actor, id, personI
 			return err
 		}
 		if leaves := by.Kind == room.KindPerson && by.ID == personID; !leaves {
-			if err := d.log.DropRequestsIn(tx, r.No, p.No); err != nil {
+			if err := d.p.Log.DropRequestsIn(tx, r.No, p.No); err != nil {
 				return err
 			}
 		}
@@ -221,7 +218,7 @@ func personFor(tx store.Reader, by room.Actor, id, personID uuid.UUID) (r room.R
 // Manages reports whether the actor decides about the people in the room (canManage of I): its owner, a manager of it, an
 // admin.
 func (d *Directory) Manages(ctx context.Context, by room.Actor, id uuid.UUID) (ok bool, err error) {
-	return store.Get(ctx, d.st, func(tx store.Reader) (bool, error) {
+	return store.Get(ctx, d.p.Store, func(tx store.Reader) (bool, error) {
 		r, err := roomFor(tx, id)
 		if err != nil {
 			return false, err
@@ -232,7 +229,7 @@ func (d *Directory) Manages(ctx context.Context, by room.Actor, id uuid.UUID) (o
 
 // PersonIn reports whether the person is in the room.
 func (d *Directory) PersonIn(ctx context.Context, roomNo, personNo int64) (in bool, err error) {
-	err = d.st.View(ctx, func(tx store.Reader) error {
+	err = d.p.Store.View(ctx, func(tx store.Reader) error {
 		in, _, err = personIn(tx, roomNo, personNo)
 		return err
 	})

@@ -36,6 +36,18 @@ func editable(tx store.Reader, by room.Actor, id uuid.UUID) (room.Room, error) {
 	return permitted(tx, by, id, MayManage)
 }
 
+// changeRoom runs change in a transaction, on the room that find gives the actor: Readable, writable or editable.
+func (d *Directory) changeRoom(ctx context.Context, op string, by room.Actor, id uuid.UUID,
+	find func(store.Reader, room.Actor, uuid.UUID) (room.Room, error), change func(*store.Tx, room.Room) error) error {
+	return d.p.Store.Update(ctx, op, func(tx *store.Tx) error {
+		r, err := find(tx, by, id)
+		if err != nil {
+			return err
+		}
+		return change(tx, r)
+	})
+}
+
 func permitted(tx store.Reader, by room.Actor, id uuid.UUID, may func(store.Reader, room.Actor, room.Room) (bool, error)) (room.Room, error) {
 	r, err := Readable(tx, by, id)
 	if err != nil {
@@ -107,8 +119,5 @@ func (d *Directory) RestrictJoining(ctx context.Context, tx *store.Tx, by room.A
 	if err := updateRoom(tx, r); err != nil {
 		return err
 	}
-	if err := d.changed(tx, r.No); err != nil {
-		return err
-	}
-	return d.record(ctx, tx, by, "room.updated", "room", id, map[string]any{"fields": []string{"write_visibility"}})
+	return d.recordChange(ctx, tx, by, "room.updated", r, map[string]any{"fields": []string{"write_visibility"}})
 }

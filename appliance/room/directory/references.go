@@ -32,13 +32,7 @@ func checkReference(r Reference) error {
 	if r.Type == "" || len(r.Type) > maxType {
 		return fault.Field("type", "must have 1 to %d characters", maxType)
 	}
-	if err := checkName("name", r.Name); err != nil {
-		return err
-	}
-	if err := checkText("description", r.Description, 0, maxDescription); err != nil {
-		return err
-	}
-	if err := checkText("instructions", r.Instructions, 0, maxInstructions); err != nil {
+	if err := checkTexts(r.Name, r.Description, r.Instructions); err != nil {
 		return err
 	}
 	return checkText("value", r.Value, 1, maxValue)
@@ -59,7 +53,7 @@ func (d *Directory) CreateReference(ctx context.Context, by room.Actor, n NewRef
 			"must be public for a reference that nobody owns: its maker has no owner")
 	}
 	r.ID = room.NewID()
-	err := d.st.Update(ctx, "create reference", func(tx *store.Tx) (err error) {
+	err := d.p.Store.Update(ctx, "create reference", func(tx *store.Tx) (err error) {
 		r.CreatedAt, r.UpdatedAt = tx.Now(), tx.Now()
 		if r.No, err = insertReference(tx, r); err != nil {
 			return err
@@ -72,11 +66,7 @@ func (d *Directory) CreateReference(ctx context.Context, by room.Actor, n NewRef
 // Attach puts a reference into a room, where its agents see it: it needs write access to the room and read access to the
 // reference. Twice is once.
 func (d *Directory) Attach(ctx context.Context, by room.Actor, id, reference uuid.UUID) error {
-	return d.st.Update(ctx, "attach reference", func(tx *store.Tx) error {
-		r, err := writable(tx, by, id)
-		if err != nil {
-			return err
-		}
+	return d.changeRoom(ctx, "attach reference", by, id, writable, func(tx *store.Tx, r room.Room) error {
 		ref, err := readableReference(tx, by, reference)
 		if err != nil {
 			return err
@@ -91,17 +81,17 @@ func (d *Directory) Attach(ctx context.Context, by room.Actor, id, reference uui
 
 // Reference finds a reference that the actor may read.
 func (d *Directory) Reference(ctx context.Context, by room.Actor, id uuid.UUID) (Reference, error) {
-	return store.Get(ctx, d.st, func(tx store.Reader) (Reference, error) { return readableReference(tx, by, id) })
+	return store.Get(ctx, d.p.Store, func(tx store.Reader) (Reference, error) { return readableReference(tx, by, id) })
 }
 
 // References returns the references that the actor may read, by name.
 func (d *Directory) References(ctx context.Context, by room.Actor) ([]Reference, error) {
-	return store.Get(ctx, d.st, func(tx store.Reader) ([]Reference, error) { return selectReferences(tx, 0, by) })
+	return store.Get(ctx, d.p.Store, func(tx store.Reader) ([]Reference, error) { return selectReferences(tx, 0, by) })
 }
 
 // ReferencesOf returns the references attached to a room that the actor may read or is in, by name.
 func (d *Directory) ReferencesOf(ctx context.Context, by room.Actor, id uuid.UUID) (list []Reference, err error) {
-	err = d.st.View(ctx, func(tx store.Reader) error {
+	err = d.p.Store.View(ctx, func(tx store.Reader) error {
 		r, err := Readable(tx, by, id)
 		if err != nil {
 			return err
@@ -112,15 +102,10 @@ func (d *Directory) ReferencesOf(ctx context.Context, by room.Actor, id uuid.UUI
 	return list, err
 }
 
-func referenceFor(tx store.Reader, id uuid.UUID) (Reference, error) {
-	r, err := selectReference(tx, id)
-	return r, named(err, "reference %s", id)
-}
-
 func readableReference(tx store.Reader, by room.Actor, id uuid.UUID) (Reference, error) {
-	r, err := referenceFor(tx, id)
+	r, err := selectReference(tx, id)
 	if err == nil && !r.owned().MayRead(by) {
-		err = fault.New(fault.NotFound, "reference %s not found", id)
+		return r, fault.New(fault.NotFound, "reference %s not found", id)
 	}
-	return r, err
+	return r, named(err, "reference %s", id)
 }

@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"unicode"
@@ -55,11 +56,7 @@ func checkRole(tx store.Reader, r room.Room, role room.RoleDef, prefix string) e
 	return err
 }
 
-func insertRole(tx *store.Tx, r room.Room, n NewRole, field string) error {
-	prefix := ""
-	if field != "" {
-		prefix = field + "."
-	}
+func insertRole(tx *store.Tx, r room.Room, n NewRole, prefix string) error {
 	role := room.RoleDef{RoomNo: r.No, Name: n.Name, Exclusive: n.Exclusive, Instructions: n.Instructions,
 		CreatedAt: tx.Now(), UpdatedAt: tx.Now()}
 	if err := checkRole(tx, r, role, prefix); err != nil {
@@ -70,11 +67,7 @@ func insertRole(tx *store.Tx, r room.Room, n NewRole, field string) error {
 
 // DefineRole adds a role to a room.
 func (d *Directory) DefineRole(ctx context.Context, by room.Actor, id uuid.UUID, n NewRole) (role room.RoleDef, err error) {
-	err = d.st.Update(ctx, "define role", func(tx *store.Tx) error {
-		r, err := editable(tx, by, id)
-		if err != nil {
-			return err
-		}
+	err = d.changeRoom(ctx, "define role", by, id, editable, func(tx *store.Tx, r room.Room) (err error) {
 		if err := insertRole(tx, r, n, ""); err != nil {
 			return err
 		}
@@ -84,10 +77,7 @@ func (d *Directory) DefineRole(ctx context.Context, by room.Actor, id uuid.UUID,
 		if role, err = selectRole(tx, r.No, n.Name); err != nil {
 			return err
 		}
-		if err := d.changed(tx, r.No); err != nil {
-			return err
-		}
-		return d.record(ctx, tx, by, "room.role_defined", "room", id, map[string]any{"role": n.Name, "exclusive": n.Exclusive})
+		return d.recordChange(ctx, tx, by, "room.role_defined", r, map[string]any{"role": n.Name, "exclusive": n.Exclusive})
 	})
 	return role, err
 }
@@ -96,24 +86,14 @@ func (d *Directory) DefineRole(ctx context.Context, by room.Actor, id uuid.UUID,
 // one did not ask for this.
 func (d *Directory) EditRole(ctx context.Context, by room.Actor, id uuid.UUID, name string,
 	c RoleChange) (role room.RoleDef, err error) {
-	err = d.st.Update(ctx, "edit role", func(tx *store.Tx) error {
-		r, err := editable(tx, by, id)
-		if err != nil {
-			return err
-		}
+	err = d.changeRoom(ctx, "edit role", by, id, editable, func(tx *store.Tx, r room.Room) (err error) {
 		if role, err = roleFor(tx, r, name); err != nil {
 			return err
 		}
 		old := role
-		if c.Name != nil {
-			role.Name = *c.Name
-		}
-		if c.Exclusive != nil {
-			role.Exclusive = *c.Exclusive
-		}
-		if c.Instructions != nil {
-			role.Instructions = *c.Instructions
-		}
+		role.Name = *cmp.Or(c.Name, &old.Name)
+		role.Exclusive = *cmp.Or(c.Exclusive, &old.Exclusive)
+		role.Instructions = *cmp.Or(c.Instructions, &old.Instructions)
 		if role == old {
 			return nil
 		}
@@ -128,12 +108,9 @@ func (d *Directory) EditRole(ctx context.Context, by room.Actor, id uuid.UUID, n
 			return err
 		}
 		if role.Name != old.Name {
-			tx.AfterCommit(func() { d.changes.RoleGone(r.No, old.Name) })
+			tx.AfterCommit(func() { d.p.Changes.RoleGone(r.No, old.Name) })
 		}
-		if err := d.changed(tx, r.No); err != nil {
-			return err
-		}
-		return d.record(ctx, tx, by, "room.role_edited", "room", id, map[string]any{"role": old.Name, "new_name": role.Name,
+		return d.recordChange(ctx, tx, by, "room.role_edited", r, map[string]any{"role": old.Name, "new_name": role.Name,
 			"exclusive": role.Exclusive})
 	})
 	return role, err
@@ -141,11 +118,7 @@ func (d *Directory) EditRole(ctx context.Context, by room.Actor, id uuid.UUID, n
 
 // DeleteRole removes a role and ends its leases.
 func (d *Directory) DeleteRole(ctx context.Context, by room.Actor, id uuid.UUID, name string) error {
-	return d.st.Update(ctx, "delete role", func(tx *store.Tx) error {
-		r, err := editable(tx, by, id)
-		if err != nil {
-			return err
-		}
+	return d.changeRoom(ctx, "delete role", by, id, editable, func(tx *store.Tx, r room.Room) error {
 		role, err := roleFor(tx, r, name)
 		if err != nil {
 			return err
@@ -156,17 +129,14 @@ func (d *Directory) DeleteRole(ctx context.Context, by room.Actor, id uuid.UUID,
 		if err := d.announceInstructions(ctx, tx, by, r.No, instructionsOfRole(role.Name), role.Instructions, ""); err != nil {
 			return err
 		}
-		tx.AfterCommit(func() { d.changes.RoleGone(r.No, role.Name) })
-		if err := d.changed(tx, r.No); err != nil {
-			return err
-		}
-		return d.record(ctx, tx, by, "room.role_deleted", "room", id, map[string]any{"role": role.Name})
+		tx.AfterCommit(func() { d.p.Changes.RoleGone(r.No, role.Name) })
+		return d.recordChange(ctx, tx, by, "room.role_deleted", r, map[string]any{"role": role.Name})
 	})
 }
 
 // Role finds a role of a room by name, case aside. It asks for no right: the caller has found the room by one that does.
 func (d *Directory) Role(ctx context.Context, id uuid.UUID, name string) (role room.RoleDef, err error) {
-	err = d.st.View(ctx, func(tx store.Reader) error {
+	err = d.p.Store.View(ctx, func(tx store.Reader) error {
 		r, err := roomFor(tx, id)
 		if err != nil {
 			return err
@@ -179,7 +149,7 @@ func (d *Directory) Role(ctx context.Context, id uuid.UUID, name string) (role r
 
 // Roles returns the roles of a room by name. It asks for no right, as Role.
 func (d *Directory) Roles(ctx context.Context, id uuid.UUID) (roles []room.RoleDef, err error) {
-	err = d.st.View(ctx, func(tx store.Reader) error {
+	err = d.p.Store.View(ctx, func(tx store.Reader) error {
 		r, err := roomFor(tx, id)
 		if err != nil {
 			return err

@@ -50,7 +50,7 @@ func (d *Directory) Create(ctx context.Context, by room.Actor, n NewRoom) (room.
 		return room.Room{}, err
 	}
 	var made room.Room
-	err = d.st.Update(ctx, "create room", func(tx *store.Tx) error {
+	err = d.p.Store.Update(ctx, "create room", func(tx *store.Tx) error {
 		made = r
 		if n.RequestID != "" {
 			if old, ok, err := repeated(tx, r.ID); err != nil || ok {
@@ -76,7 +76,7 @@ func (n *NewRoom) room(by room.Actor) (r room.Room, err error) {
 	r = room.Room{Name: n.Name, Description: n.Description, Instructions: n.Instructions, Channel: n.Channel, Chat: n.Chat,
 		ReadVisibility: n.ReadVisibility, WriteVisibility: n.WriteVisibility, InternalOnly: n.InternalOnly,
 		OwnerNo: by.OwnerNo}
-	if err := checkRoomTexts(r); err != nil {
+	if err := checkTexts(r.Name, r.Description, r.Instructions); err != nil {
 		return r, err
 	}
 	if n.Chat {
@@ -119,16 +119,6 @@ func (n *NewRoom) room(by room.Actor) (r room.Room, err error) {
 		r.ID = room.NewID()
 	}
 	return r, err
-}
-
-func checkRoomTexts(r room.Room) error {
-	if err := checkName("name", r.Name); err != nil {
-		return err
-	}
-	if err := checkText("description", r.Description, 0, maxDescription); err != nil {
-		return err
-	}
-	return checkText("instructions", r.Instructions, 0, maxInstructions)
 }
 
 // openChannel is the channel type of a room that is no chat (rooms I).
@@ -196,7 +186,7 @@ func (d *Directory) create(ctx context.Context, tx *store.Tx, by room.Actor, n N
 		return err
 	}
 	for i, role := range n.Roles {
-		if err := insertRole(tx, *r, role, indexed("roles", i)); err != nil {
+		if err := insertRole(tx, *r, role, indexed("roles", i)+"."); err != nil {
 			return err
 		}
 	}
@@ -213,7 +203,7 @@ func (d *Directory) create(ctx context.Context, tx *store.Tx, by room.Actor, n N
 		return err
 	}
 	for _, m := range members {
-		tx.AfterCommit(func() { d.changes.Joined(m.Agent.No, r.Ref()) })
+		tx.AfterCommit(func() { d.p.Changes.Joined(m.Agent.No, r.Ref()) })
 	}
 	if err := d.changed(tx, r.No); err != nil {
 		return err
@@ -266,7 +256,7 @@ func (d *Directory) furnish(tx *store.Tx, by room.Actor, r room.Room, n NewRoom)
 		}
 	}
 	for i, l := range n.Links {
-		if err := setLink(tx, by, r, l, indexed("linked_rooms", i)); err != nil {
+		if err := setLink(tx, by, r, l, indexed("linked_rooms", i)+"."); err != nil {
 			return err
 		}
 	}
@@ -288,7 +278,7 @@ type RoomChange struct {
 // Update changes a room.
 func (d *Directory) Update(ctx context.Context, by room.Actor, id uuid.UUID, c RoomChange) (room.Room, error) {
 	var r room.Room
-	err := d.st.Update(ctx, "update room", func(tx *store.Tx) (err error) {
+	err := d.p.Store.Update(ctx, "update room", func(tx *store.Tx) (err error) {
 		if r, err = editable(tx, by, id); err != nil {
 			return err
 		}
@@ -307,10 +297,7 @@ func (d *Directory) Update(ctx context.Context, by room.Actor, id uuid.UUID, c R
 		if r, err = selectRoom(tx, id); err != nil {
 			return err
 		}
-		if err := d.changed(tx, r.No); err != nil {
-			return err
-		}
-		return d.record(ctx, tx, by, "room.updated", "room", id, map[string]any{"fields": fields})
+		return d.recordChange(ctx, tx, by, "room.updated", r, map[string]any{"fields": fields})
 	})
 	return r, err
 }
@@ -382,7 +369,7 @@ func (c *RoomChange) apply(tx *store.Tx, by room.Actor, r *room.Room) (fields []
 		r.GroupNo, r.GroupID, r.GroupName = g.No, g.ID, g.Name
 		set("group")
 	}
-	return fields, checkRoomTexts(*r)
+	return fields, checkTexts(r.Name, r.Description, r.Instructions)
 }
 
 // Archive closes a room to posts and joins; members, events and claims stay (rooms C.7). Twice is once.
@@ -401,7 +388,7 @@ func (d *Directory) setArchived(ctx context.Context, by room.Actor, id uuid.UUID
 		op, action = "unarchive room", "room.unarchived"
 	}
 	var r room.Room
-	err := d.st.Update(ctx, op, func(tx *store.Tx) (err error) {
+	err := d.p.Store.Update(ctx, op, func(tx *store.Tx) (err error) {
 		if r, err = editable(tx, by, id); err != nil || archived == (r.ArchivedAt != nil) {
 			return err
 		}
@@ -416,10 +403,7 @@ func (d *Directory) setArchived(ctx context.Context, by room.Actor, id uuid.UUID
 		if r, err = selectRoom(tx, id); err != nil {
 			return err
 		}
-		if err := d.changed(tx, r.No); err != nil {
-			return err
-		}
-		return d.record(ctx, tx, by, action, "room", id, map[string]any{"name": r.Name})
+		return d.recordChange(ctx, tx, by, action, r, map[string]any{"name": r.Name})
 	})
 	return r, err
 }
@@ -427,11 +411,7 @@ func (d *Directory) setArchived(ctx context.Context, by room.Actor, id uuid.UUID
 // Delete removes a room for good: members and what waits for them at once and without a gap (rooms C.7), its log later by
 // PurgeDeleted.
 func (d *Directory) Delete(ctx context.Context, by room.Actor, id uuid.UUID) error {
-	return d.st.Update(ctx, "delete room", func(tx *store.Tx) error {
-		r, err := Readable(tx, by, id)
-		if err != nil {
-			return err
-		}
+	return d.changeRoom(ctx, "delete room", by, id, Readable, func(tx *store.Tx, r room.Room) error {
 		if r.ClosedTo(by) {
 			return room.ErrClosed
 		}
@@ -445,17 +425,17 @@ func (d *Directory) Delete(ctx context.Context, by room.Actor, id uuid.UUID) err
 		if err := d.changed(tx, r.No); err != nil { // while the people are still in it
 			return err
 		}
-		if err := d.queue.ForgetRoom(tx, r.No); err != nil {
+		if err := d.p.Queue.ForgetRoom(tx, r.No); err != nil {
 			return err
 		}
 		if r.Bridged() {
-			tx.Hint(func() { d.hub.Wake(room.BridgesKey{}) })
+			tx.Hint(func() { d.p.Hub.Wake(room.BridgesKey{}) })
 		}
 		if err := deleteRoom(tx, r.No); err != nil {
 			return err
 		}
 		for _, m := range members {
-			tx.AfterCommit(func() { d.changes.Left(m.Agent.No, r.No) })
+			tx.AfterCommit(func() { d.p.Changes.Left(m.Agent.No, r.No) })
 		}
 		return d.record(ctx, tx, by, "room.deleted", "room", id, map[string]any{"name": r.Name, "agent_count": len(members)})
 	})
