@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/room"
 )
 
@@ -53,7 +54,8 @@ type change struct {
 }
 
 func newAgent(r *Registry, no int64) *agent {
-	return &agent{reg: r, no: no, conns: map[string]*conn{}, claims: map[int64]*conn{}, baselines: map[int64]baseline{}}
+	return &agent{reg: r, no: no, conns: map[string]*conn{}, claims: map[int64]*conn{}, baselines: map[int64]baseline{},
+		runtime: map[int64]runtimeState{}, handled: map[int64]bool{}}
 }
 
 // unlock gives the claim lock back and then calls what has to be told.
@@ -335,10 +337,7 @@ func (c *conn) unplace(roomNo int64) {
 
 // lose notes that another connection took the room. Two losses of one room merge; the one that names a session wins.
 func (c *conn) lose(roomID uuid.UUID, session string) {
-	r := Released{RoomID: roomID}
-	if session != "" {
-		r.SessionID = &session
-	}
+	r := Released{RoomID: roomID, SessionID: optional.Of(session)}
 	for i := range c.pending {
 		if c.pending[i].RoomID == roomID {
 			if r.SessionID != nil {
@@ -361,13 +360,8 @@ func (a *agent) lapse(now time.Duration) {
 
 // close ends the connection (rooms C.7): what it held is free, and its stream has e to say last.
 func (a *agent) close(c *conn, e End) {
-	if o := a.reg.observer; o != nil {
-		info := c.info()
-		a.after = append(a.after, func() { o.Ended(info, e) })
-	}
-	for no := range maps.Clone(c.claimed) {
-		a.release(c, no)
-	}
+	a.tellEnded(c, e)
+	a.releaseAll(c, func(int64) bool { return false })
 	a.reg.leases.connectionEnded(c, e.Code != room.CodeClosed, a.reg.now())
 	c.ended.Store(true)
 	c.touch()
@@ -380,4 +374,12 @@ func (a *agent) close(c *conn, e End) {
 	}
 	c.attached = false
 	a.forget()
+}
+
+// tellEnded has the observer told, at unlock, of the connection as it stands now.
+func (a *agent) tellEnded(c *conn, e End) {
+	if o := a.reg.observer; o != nil {
+		info := c.info()
+		a.after = append(a.after, func() { o.Ended(info, e) })
+	}
 }

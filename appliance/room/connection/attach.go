@@ -166,16 +166,11 @@ func (s *Stream) sameSettings(o *Stream) bool {
 // displace ends the stream that the connection had. The connection lives on under the next (rooms B.5).
 func (a *agent) displace(c *conn) {
 	e := End{Code: room.CodeTakenOver, Reason: reasonTakenOver}
-	if !c.attached {
-		c.stream.finish(e)
-		return
-	}
-	if o := a.reg.observer; o != nil {
-		info := c.info()
-		a.after = append(a.after, func() { o.Ended(info, e) })
+	if c.attached {
+		a.tellEnded(c, e)
 	}
 	c.stream.finish(e)
-	if c.stream.wake != nil {
+	if c.attached && c.stream.wake != nil {
 		a.after = append(a.after, c.stream.wake)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/room"
 )
 
@@ -167,11 +168,7 @@ func (a *agent) placeAll(c *conn, sessions []string, refs []room.Ref, wanted map
 		held := a.claims[ref.No] == c
 		loser, session := a.claim(c, ref)
 		if loser != nil {
-			from := ReleasedFrom{ConnectionID: loser.id, RoomID: ref.ID}
-			if session != "" {
-				from.SessionID = &session
-			}
-			p.Released = append(p.Released, from)
+			p.Released = append(p.Released, ReleasedFrom{ConnectionID: loser.id, RoomID: ref.ID, SessionID: optional.Of(session)})
 		}
 		if !held {
 			gained = true

@@ -17,8 +17,8 @@ type Kept struct {
 	Connections []keptConn `json:"connections"`
 	Lease       *keptLease `json:"lease,omitempty"`
 	// By room, and written at a stop alone: after a crash, old ones would be worse than none.
-	Baselines map[int64]keptBaseline `json:"baselines,omitempty"`
-	Runtime   map[int64]keptRuntime  `json:"runtime,omitempty"`
+	Baselines map[int64]baseline     `json:"baselines,omitempty"`
+	Runtime   map[int64]runtimeState `json:"runtime,omitempty"`
 
 	handled []int64 // mentions; written to the feed in the same transaction
 }
@@ -62,17 +62,6 @@ type keptLease struct {
 	Loose        bool   `json:"loose,omitempty"` // its connection was closed; it lives by renewals
 }
 
-type keptBaseline struct {
-	At    int64 `json:"at"`
-	Known bool  `json:"known"`
-}
-
-type keptRuntime struct {
-	State        string          `json:"state"`
-	Capabilities map[string]bool `json:"capabilities"`
-	Holder       string          `json:"holder"`
-}
-
 // snapshot fills in all but the lease.
 func (a *agent) snapshot(k *Kept) {
 	a.mu.Lock()
@@ -90,15 +79,8 @@ func (a *agent) snapshot(k *Kept) {
 			Claims: slices.Sorted(maps.Keys(c.claimed)), Placed: maps.Clone(c.placed), Pending: slices.Clone(c.pending), Memo: c.memo,
 			BeatAt: c.beatAt})
 	}
-	if a.reg.stopped.Load() == nil {
-		return
-	}
-	k.Baselines, k.Runtime = map[int64]keptBaseline{}, map[int64]keptRuntime{}
-	for no, b := range a.baselines {
-		k.Baselines[no] = keptBaseline{b.at, b.known}
-	}
-	for no, s := range a.runtime {
-		k.Runtime[no] = keptRuntime{s.state, s.capabilities, s.holder}
+	if a.reg.stopped.Load() != nil {
+		k.Baselines, k.Runtime = maps.Clone(a.baselines), maps.Clone(a.runtime)
 	}
 }
 

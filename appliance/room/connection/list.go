@@ -23,8 +23,7 @@ func (c *conn) info() Info {
 	leases.mu.Lock()
 	defer leases.mu.Unlock()
 	if l := leases.byAgent[c.agent.no]; l != nil && l.conn == c {
-		held := l.Lease
-		i.Role = &held
+		i.Role = new(l.Lease)
 	}
 	return i
 }
@@ -98,10 +97,7 @@ type Counts struct {
 func (r *Registry) Counts() Counts {
 	now := r.now()
 	r.mu.RLock()
-	conns := make([]*conn, 0, len(r.conns))
-	for _, c := range r.conns {
-		conns = append(conns, c)
-	}
+	conns := slices.Collect(maps.Values(r.conns))
 	r.mu.RUnlock()
 	n := Counts{Attached: map[Transport]int{}, Detached: map[Transport]int{}}
 	agents := map[*agent]struct{}{}

@@ -15,7 +15,7 @@ func (s *Stream) Wrote(sequence int64) {
 	a := s.conn.agent
 	a.mu.Lock()
 	defer a.unlock()
-	a.handle(sequence)
+	a.handled[sequence] = true
 }
 
 // Handled marks mentions as handled and has that saved soon; Commit waits for it.
@@ -27,7 +27,7 @@ func (r *Registry) Handled(agentNo int64, sequences ...int64) {
 	a.mu.Lock()
 	defer a.unlock()
 	for _, sequence := range sequences {
-		a.handle(sequence)
+		a.handled[sequence] = true
 		r.keeper.touch(agentNo)
 	}
 }
@@ -46,13 +46,6 @@ func (r *Registry) Delivered(agentNo, sequence int64) bool {
 		}
 	}
 	return a.handled[sequence]
-}
-
-func (a *agent) handle(sequence int64) {
-	if a.handled == nil {
-		a.handled = map[int64]bool{}
-	}
-	a.handled[sequence] = true
 }
 
 // savedHandled forgets what the database knows by now.
@@ -89,7 +82,7 @@ func (s *Stream) free() func(feed.Mention) bool {
 	a.mu.Lock()
 	defer a.unlock()
 	v, taken, getsAbove := a.look(), map[int64]bool{}, map[*Stream]int64{}
-	maps.Copy(taken, a.handled)
+maps.Copy(taken, a.handled)
 	for _, c := range a.conns {
 		if c != s.conn {
 			taken[c.sending] = true

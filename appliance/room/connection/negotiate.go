@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
 )
 
 // The range of revisions the server serves (rooms B.4).
@@ -31,8 +32,7 @@ func (d Declaration) Normal() Declaration {
 	case d.Speaks == nil:
 		d.Accepts = nil
 	case d.Accepts == nil:
-		accepts := *d.Speaks
-		d.Accepts = &accepts
+		d.Accepts = new(*d.Speaks)
 	}
 	return d
 }
@@ -87,12 +87,8 @@ func (e *Incompatible) Detail() any {
 		Accepts int `json:"accepts"`
 	}
 	type server struct {
-		Version *string `json:"version"`
+		Version *string `json:"version"` // null: unknown
 		client
-	}
-	var version *string // null: unknown
-	if e.ServerVersion != "" {
-		version = &e.ServerVersion
 	}
 	return struct {
 		Message  string `json:"message"`
@@ -100,7 +96,7 @@ func (e *Incompatible) Detail() any {
 		Server   server `json:"server"`
 		Client   client `json:"client"`
 		Remedy   string `json:"remedy"`
-	}{e.Error(), "agent-protocol", server{version, client{Speaks, Accepts}}, client{e.Speaks, e.Accepts}, e.remedy()}
+	}{e.Error(), "agent-protocol", server{optional.Of(e.ServerVersion), client{Speaks, Accepts}}, client{e.Speaks, e.Accepts}, e.remedy()}
 }
 
 // Negotiate returns the revision in force (rooms B.4), or an *Incompatible. A client that declares nothing is served as one of

@@ -33,11 +33,11 @@ func (r *Registry) Status(agentNo int64, m room.ConnectionModel, roomNo int64) r
 	return room.AgentStatus(m, r.Presence(agentNo, roomNo))
 }
 
-// runtimeState is the last report of the session that works for the agent in a room (rooms H.8).
+// runtimeState is the last report of the session that works for the agent in a room (rooms H.8). It is stored in Kept.
 type runtimeState struct {
-	state        string
-	capabilities map[string]bool
-	holder       string // the connection that had the room claimed; "" when none had
+	State        string          `json:"state"`
+	Capabilities map[string]bool `json:"capabilities"`
+	Holder       string          `json:"holder"` // the connection that had the room claimed; "" when none had
 }
 
 // SetRuntimeState keeps what a session reported for the room. It counts only while the agent has live connections and is
@@ -53,12 +53,9 @@ func (r *Registry) SetRuntimeState(agentNo, roomNo int64, state string, capabili
 	if _, in := a.members[roomNo]; !in || len(a.conns) == 0 {
 		return
 	}
-	s := runtimeState{state: state, capabilities: maps.Clone(capabilities)}
+	s := runtimeState{State: state, Capabilities: maps.Clone(capabilities)}
 	if holder := a.claims[roomNo]; holder != nil {
-		s.holder = holder.id
-	}
-	if a.runtime == nil {
-		a.runtime = map[int64]runtimeState{}
+		s.Holder = holder.id
 	}
 	a.runtime[roomNo] = s
 }
@@ -74,10 +71,10 @@ func (r *Registry) RuntimeState(agentNo, roomNo int64) (state string, capabiliti
 	defer a.unlock()
 	a.lapse(r.now())
 	s, ok := a.runtime[roomNo]
-	if holder := a.claims[roomNo]; !ok || holder != nil && s.holder != "" && s.holder != holder.id {
+	if holder := a.claims[roomNo]; !ok || holder != nil && s.Holder != "" && s.Holder != holder.id {
 		return "", nil, false
 	}
-	return s.state, maps.Clone(s.capabilities), true
+	return s.State, maps.Clone(s.Capabilities), true
 }
 
 // ControlCapabilities returns the control_capabilities of the last report for the room; nil when there is none (rooms D.7).
@@ -86,10 +83,10 @@ func (r *Registry) ControlCapabilities(agentNo, roomNo int64) map[string]bool {
 	return capabilities
 }
 
-// baseline is from where on missed messages of a room are counted (rooms D.10).
+// baseline is from where on missed messages of a room are counted (rooms D.10). It is stored in Kept.
 type baseline struct {
-	at    int64
-	known bool
+	At    int64 `json:"at"`
+	Known bool  `json:"known"`
 }
 
 // cover sets the baseline of a room that has none yet.
@@ -109,7 +106,7 @@ func (r *Registry) Baseline(agentNo, roomNo int64) (at int64, known bool) {
 	a.mu.Lock()
 	defer a.unlock()
 	b := a.baselines[roomNo]
-	return b.at, b.known
+	return b.At, b.Known
 }
 
 // Baseline is the registry's for the stream's agent. A room that the stream covers and that has none yet gets the cursor
@@ -122,7 +119,7 @@ func (s *Stream) Baseline(roomNo int64) (at int64, known bool) {
 		a.cover(roomNo, s.opened.Load())
 	}
 	b := a.baselines[roomNo]
-	return b.at, b.known
+	return b.At, b.Known
 }
 
 // SetBaseline moves the baseline of the room forward: its connected reader has caught up to there. at is the head from
@@ -137,7 +134,7 @@ func (r *Registry) SetBaseline(agentNo, roomNo, at int64) {
 	if _, in := a.members[roomNo]; !in {
 		return
 	}
-	if b := a.baselines[roomNo]; !b.known || at > b.at {
+	if b := a.baselines[roomNo]; !b.Known || at > b.At {
 		a.baselines[roomNo] = baseline{at, true}
 	}
 }

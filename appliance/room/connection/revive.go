@@ -60,13 +60,12 @@ func (a *agent) revive(row KeptRow, rooms []room.Ref) {
 	for _, k := range row.Connections {
 		a.reviveConn(k)
 	}
-	a.runtime = map[int64]runtimeState{}
 	for no := range a.members {
 		if b, ok := row.Baselines[no]; ok {
-			a.baselines[no] = baseline{b.At, b.Known}
+			a.baselines[no] = b
 		}
 		if s, ok := row.Runtime[no]; ok {
-			a.runtime[no] = runtimeState{s.State, s.Capabilities, s.Holder}
+			a.runtime[no] = s
 		}
 	}
 	if row.Lease != nil {

@@ -101,8 +101,7 @@ func (s *Stream) Pass() Pass {
 	now := a.reg.now()
 	a.lapse(now)
 	if e := s.end.Load(); e != nil {
-		end := *e
-		return Pass{End: &end}
+		return Pass{End: new(*e)}
 	}
 	p := Pass{Deadline: a.reg.deadline(c, now)}
 	if !c.attached {
