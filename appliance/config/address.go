@@ -74,15 +74,7 @@ func parseHost(text string) (string, error) {
 }
 
 func validLabel(label string) bool {
-	if label == "" || len(label) > 63 {
-		return false
-	}
-	for _, r := range label {
-		if (r < 'a' || r > 'z') && (r < '0' || r > '9') && r != '-' && r != '_' {
-			return false
-		}
-	}
-	return true
+	return label != "" && len(label) <= 63 && strings.Trim(label, "abcdefghijklmnopqrstuvwxyz0123456789-_") == ""
 }
 
 // checkListen checks host:port without looking anything up.

@@ -145,7 +145,7 @@ func bindServer(s *Server) []binding {
 			textValue{p: &s.PublicURL, text: "an http or https URL, or empty", ok: checkPublicURL, normal: normalPublicURL},
 			"Address at which users reach this server, such as https://example.com/signalbox. A proxy may keep or strip its path.",
 			"Set it behind a proxy, and to have notifications link to the console."),
-		key("server.allowed_hosts", hostsValue(&s.AllowedHosts),
+		key("server.allowed_hosts", hostsValue(&s.AllowedHosts, maxListEntries, "host names without port; *.example.com covers every name below", parseHost),
 			"Host header allowlist; hosts other than these and that of public_url get 400. Empty allows every host.",
 			"Set it to your public names to stop DNS rebinding.", z4j("Z4J_ALLOWED_HOSTS")),
 		key("server.trusted_proxies", prefixesValue(&s.TrustedProxies),
@@ -198,10 +198,10 @@ func bindMetrics(m *Metrics) []binding {
 
 func bindLog(l *Log) []binding {
 	return []binding{
-		key("log.level", enumValue[LogLevel]{&l.Level, &l.Level, LogLevels()},
+		key("log.level", enumValue[LogLevel]{&l.Level, LogLevels()},
 			"Lowest level that is written.",
 			"Use debug to follow single sessions; SIGHUP applies it without a restart.", reload),
-		key("log.format", enumValue[LogFormat]{&l.Format, &l.Format, LogFormats()},
+		key("log.format", enumValue[LogFormat]{&l.Format, LogFormats()},
 			"Form of log lines; auto is text on a terminal and JSON otherwise.",
 			"Force json when a terminal is attached but a collector reads."),
 	}
@@ -256,12 +256,7 @@ func checkToken(s Secret) error {
 	if len(t) < 16 || len(t) > 1024 {
 		return fmt.Errorf("must be 16 to 1024 characters long, got %d", len(t))
 	}
-	for i := range len(t) {
-		if t[i] <= ' ' || t[i] > '~' {
-			return errors.New("must consist of printable ASCII characters without spaces")
-		}
-	}
-	return nil
+	return checkCredential(s)
 }
 
 // checkHeartbeatURL drops the parser's error, which quotes the URL.

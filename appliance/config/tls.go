@@ -58,13 +58,13 @@ func bindTLS(s *Server) []binding {
 		key("server.tls", textValue{p: &s.TLSMode, text: "internal, or empty", ok: optional(checkTLSMode)},
 			"With internal, the server creates a built-in certificate authority (CA), and issues and renews its certificate.",
 			"Set it to serve TLS under names that are not public; `signalbox tls` prints what clients need."),
-		key("server.tls_names", namesValue(&s.TLSNames, "host names or addresses; *.example.com covers one level below", ParseTLSName),
+		key("server.tls_names", hostsValue(&s.TLSNames, maxTLSNames, "host names or addresses; *.example.com covers one level below", ParseTLSName),
 			"Names in the certificate that the built-in CA issues, besides loopback and the hosts of listen and public_url. Empty means the machine's name.",
 			"List every name that clients use; the first is the one in printed links."),
 		key("server.tls_trust_dir", textValue{p: &s.TLSTrustDir, text: "a directory path, or empty", ok: checkPath},
 			"Directory in which the built-in CA's ca.pem and bundle.pem are kept readable by all.",
 			"Set it when workers share this machine or a volume; they cannot read the data directory."),
-		key("server.acme_hosts", namesValue(&s.ACMEHosts, "public host names, without wildcards", parseACMEHost),
+		key("server.acme_hosts", hostsValue(&s.ACMEHosts, maxTLSNames, "public host names, without wildcards", parseACMEHost),
 			"Names whose certificates are ordered and renewed by ACME. Setting it accepts the terms of that CA.",
 			"Set it when port 443 of these names leads to the main listener."),
 		key("server.acme_email", textValue{p: &s.ACMEEmail, text: "an e-mail address, or empty", ok: optional(checkEmail)},
@@ -76,14 +76,6 @@ func bindTLS(s *Server) []binding {
 		key("server.acme_ca_file", textValue{p: &s.ACMECAFile, text: "a PEM file, or empty", ok: checkPath},
 			"CAs to trust for the connection to acme_directory, instead of the system's.",
 			"Set it for an ACME server of your own."),
-	}
-}
-
-func namesValue(p *Hosts, rule string, parse func(string) (string, error)) value {
-	return listValue[string]{
-		p: (*[]string)(p), name: "list of host names", most: maxTLSNames, text: rule,
-		parse: parse, show: func(s string) string { return s },
-		judge: func(s string) error { _, err := parse(s); return err },
 	}
 }
 

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -44,10 +45,7 @@ func (l *loader) applyTOML(name string, data []byte) {
 	f := &tomlFile{l: l, name: name, lines: KeyLines(data)}
 	f.table("", doc)
 	slices.SortStableFunc(f.entries, func(a, b tomlEntry) int {
-		if a.line != b.line {
-			return a.line - b.line
-		}
-		return strings.Compare(a.path, b.path)
+		return cmp.Or(a.line-b.line, strings.Compare(a.path, b.path))
 	})
 	seen := map[string]string{}
 	for _, e := range f.entries {

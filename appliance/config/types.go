@@ -1,8 +1,8 @@
 package config
 
 import (
-	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -124,12 +124,9 @@ func LogFormats() []LogFormat { return []LogFormat{FormatAuto, FormatText, Forma
 func (f *LogFormat) UnmarshalText(text []byte) error { return parseEnum(f, text, LogFormats()) }
 
 func parseEnum[T ~string](p *T, text []byte, choices []T) error {
-	v := T(strings.ToLower(string(text)))
-	for _, c := range choices {
-		if v == c {
-			*p = c
-			return nil
-		}
+	if v := T(strings.ToLower(string(text))); slices.Contains(choices, v) {
+		*p = v
+		return nil
 	}
 	return fmt.Errorf("must be one of %s, got %q", joinChoices(choices), text)
 }
@@ -150,14 +147,4 @@ func parseBool(text string) (bool, error) {
 		return false, nil
 	}
 	return false, fmt.Errorf("must be true or false, got %q", text)
-}
-
-var errNotInteger = errors.New("must be a whole number")
-
-func parseInt(text string) (int, error) {
-	n, err := strconv.Atoi(text)
-	if err != nil {
-		return 0, fmt.Errorf("%w, got %q", errNotInteger, text)
-	}
-	return n, nil
 }

@@ -141,7 +141,7 @@ func TestParsePrefix(t *testing.T) {
 
 func TestHosts(t *testing.T) {
 	var h Hosts
-	if err := hostsValue(&h).set("Example.com, *.Example.org,10.0.0.1,[2001:DB8::1]"); err != nil {
+	if err := hostsValue(&h, maxListEntries, "", parseHost).set("Example.com, *.Example.org,10.0.0.1,[2001:DB8::1]"); err != nil {
 		t.Fatal(err)
 	}
 	if want := (Hosts{"example.com", "*.example.org", "10.0.0.1", "2001:db8::1"}); !slices.Equal(h, want) {

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"encoding"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -65,11 +64,12 @@ func (v intValue) plain() string   { return strconv.Itoa(*v.p) }
 func (v intValue) literal() string { return strconv.Itoa(*v.p) }
 
 func (v intValue) set(text string) error {
-	n, err := parseInt(text)
-	if err == nil {
-		*v.p = n
+	n, err := strconv.Atoi(text)
+	if err != nil {
+		return fmt.Errorf("must be a whole number, got %q", text)
 	}
-	return err
+	*v.p = n
+	return nil
 }
 
 func (v intValue) setTOML(x any) error {
@@ -232,13 +232,12 @@ func (v textValue) setTOML(x any) error {
 // enumValue is one of a closed list of words.
 type enumValue[T ~string] struct {
 	p       *T
-	u       encoding.TextUnmarshaler
 	choices []T
 }
 
 func (v enumValue[T]) kind() string          { return "word" }
 func (v enumValue[T]) rule() string          { return joinChoices(v.choices) }
-func (v enumValue[T]) set(text string) error { return v.u.UnmarshalText([]byte(text)) }
+func (v enumValue[T]) set(text string) error { return parseEnum(v.p, []byte(text), v.choices) }
 func (v enumValue[T]) plain() string         { return string(*v.p) }
 func (v enumValue[T]) literal() string       { return quoteTOML(string(*v.p)) }
 

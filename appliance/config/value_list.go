@@ -29,7 +29,7 @@ type listValue[T any] struct {
 	most  int
 	parse func(string) (T, error)
 	show  func(T) string
-	// judge checks an entry of the finished list; nil when parse has said it all.
+	// judge checks an entry of the finished list.
 	judge func(T) error
 	// split parts a text whose entries may hold commas themselves; nil when they cannot.
 	split func(string) ([]string, error)
@@ -97,9 +97,6 @@ func (v listValue[T]) check() error {
 		errs = append(errs, fmt.Errorf("must have at most %d entries, got %d", v.most, len(*v.p)))
 	}
 	for i, t := range *v.p {
-		if v.judge == nil {
-			break
-		}
 		if err := v.judge(t); err != nil {
 			errs = append(errs, fmt.Errorf("entry %d: %w", i+1, err))
 		}
@@ -153,12 +150,11 @@ func prefixesValue(p *Prefixes) value {
 	}
 }
 
-func hostsValue(p *Hosts) value {
+func hostsValue(p *Hosts, most int, rule string, parse func(string) (string, error)) value {
 	return listValue[string]{
-		p: (*[]string)(p), name: "list of host names", most: maxListEntries,
-		text:  "host names without port; *.example.com covers every name below",
-		parse: parseHost, show: func(s string) string { return s },
-		judge: func(s string) error { _, err := parseHost(s); return err },
+		p: (*[]string)(p), name: "list of host names", most: most, text: rule,
+		parse: parse, show: func(s string) string { return s },
+		judge: func(s string) error { _, err := parse(s); return err },
 	}
 }
 
