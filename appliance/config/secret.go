@@ -1,7 +1,6 @@
 package config
 
 import (
-	"crypto/subtle"
 	"fmt"
 	"io"
 )
@@ -20,11 +19,6 @@ func (s Secret) Reveal() string { return s.text }
 
 // IsZero reports whether the secret is empty, which means "not set".
 func (s Secret) IsZero() bool { return s.text == "" }
-
-// Equal compares in time that depends only on the length of the texts.
-func (s Secret) Equal(other Secret) bool {
-	return subtle.ConstantTimeCompare([]byte(s.text), []byte(other.text)) == 1
-}
 
 // String returns a placeholder.
 func (s Secret) String() string { return redacted }

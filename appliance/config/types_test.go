@@ -116,8 +116,8 @@ func TestSecretIsNeverPrinted(t *testing.T) {
 		t.Error("the secret itself is wrong")
 	}
 	var other Secret
-	if err := other.UnmarshalText([]byte(text)); err != nil || !s.Equal(other) || s.Equal(NewSecret("x")) {
-		t.Error("Equal is wrong")
+	if err := other.UnmarshalText([]byte(text)); err != nil || other.Reveal() != text {
+		t.Error("UnmarshalText is wrong")
 	}
 }
 

@@ -126,7 +126,7 @@ func TestLapseBoundaries(t *testing.T) {
 	if err := s.Pong(0); err != nil {
 		t.Fatal(err)
 	}
-	if d := s.Deadline(); d != LapseAfter {
+	if d := s.Pass().Deadline; d != LapseAfter {
 		t.Fatalf("deadline %v after a pong", d)
 	}
 	g.pass(6 * time.Second)
@@ -183,7 +183,7 @@ func TestAStalledServerLapsesNobody(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.Sweep()
-	if d := beating.Deadline(); d != LapseAfter {
+	if d := beating.Pass().Deadline; d != LapseAfter {
 		t.Errorf("%v left after a pong in the stall, want %v", d, LapseAfter)
 	}
 	g.pass(4 * time.Second)

@@ -135,11 +135,6 @@ func (r *Registry) deadline(c *conn, now time.Duration) time.Duration {
 	return max(left, time.Millisecond)
 }
 
-// Deadline is how long the connection lives on without another beat; Pass is due then at the latest.
-func (s *Stream) Deadline() time.Duration {
-	return s.conn.agent.reg.deadline(s.conn, s.conn.agent.reg.now())
-}
-
 // differs reports whether the claims of the stream's connection differ between two views; on all, whether what it covers
 // does (rooms D.3).
 func (s *Stream) differs(x, y *view) bool {
