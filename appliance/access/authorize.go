@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -178,10 +179,7 @@ func Reaches(who Principal, project *uuid.UUID) error {
 
 // ScopeResource is the resource whose scope gives access to the one named.
 func ScopeResource(resource string) string {
-	if alias, ok := resourceAliases[resource]; ok {
-		return alias
-	}
-	return resource
+	return cmp.Or(resourceAliases[resource], resource)
 }
 
 func checkRole(r Role) error {

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -80,10 +81,7 @@ func (g Grant) reaches(project *uuid.UUID) bool {
 
 // within returns what both grants allow; false when they share no project.
 func (g Grant) within(limit Grant) (Grant, bool) {
-	out := Grant{ProjectID: g.ProjectID, Role: Viewer} // all that an operator and an auditor have in common
-	if out.ProjectID == nil {
-		out.ProjectID = limit.ProjectID
-	}
+	out := Grant{ProjectID: cmp.Or(g.ProjectID, limit.ProjectID), Role: Viewer} // all that an operator and an auditor have in common
 	switch {
 	case limit.Role.atLeast(g.Role):
 		out.Role = g.Role

@@ -283,15 +283,10 @@ func (d *Directory) EnsureFirstProject(ctx context.Context) (created bool, err e
 
 // GetProject finds an active project by its slug; an archived one is NotFound unless asked for.
 func (d *Directory) GetProject(ctx context.Context, slug string, includeArchived bool) (Project, error) {
-	var p Project
 	if !ValidSlugPath(slug) {
-		return p, fault.New(fault.NotFound, "project not found")
+		return Project{}, fault.New(fault.NotFound, "project not found")
 	}
-	err := d.st.View(ctx, func(tx store.Reader) (err error) {
-		p, err = ProjectBySlug(tx, slug, includeArchived)
-		return err
-	})
-	return p, err
+	return store.Get(ctx, d.st, func(tx store.Reader) (Project, error) { return ProjectBySlug(tx, slug, includeArchived) })
 }
 
 func ProjectBySlug(tx store.Reader, slug string, includeArchived bool) (Project, error) {

@@ -2,6 +2,7 @@ package room
 
 import (
 	"encoding/json"
+	"signalbox/store"
 	"sort"
 	"time"
 
@@ -150,6 +151,14 @@ func (i *Item) Deleted() bool { return !i.DeletedAt.IsZero() }
 
 // SentBy reports whether the actor is the item's author.
 func (i *Item) SentBy(a Actor) bool { return i.SenderKind == a.Kind && i.SenderNo == a.No }
+
+// Files decodes the item's attachments.
+func (i *Item) Files() (files []Attachment, err error) {
+	if i.Attachments != nil {
+		err = store.FromJSON(string(i.Attachments), &files)
+	}
+	return files, err
+}
 
 // EventKind is the kind of an event as it is stored.
 type EventKind int

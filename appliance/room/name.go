@@ -32,10 +32,8 @@ func ValidAlias(field, alias string) error {
 	if len(alias) == 0 || len(alias) > maxName {
 		return fault.Field(field, "must have 1 to %d characters", maxName)
 	}
-	for i := range len(alias) {
-		if !isNameByte(alias[i]) {
-			return fault.Field(field, "must match [A-Za-z0-9._-]+")
-		}
+	if nameRun(alias) < len(alias) {
+		return fault.Field(field, "must match [A-Za-z0-9._-]+")
 	}
 	if strings.EqualFold(alias, EveryoneName) {
 		return fault.Field(field, "%s is the mention of the whole room and cannot be an alias", EveryoneName)

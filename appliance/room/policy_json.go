@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/rawjson"
 	"signalbox/appliance/kit/truncate"
 )
@@ -96,10 +97,7 @@ func parseRule(path string, v rawjson.Value) (Rule, error) {
 }
 
 func parseSelector(path string, v rawjson.Value) (Selector, error) {
-	if !v.Exists() {
-		return Selector{All: true}, nil
-	}
-	if v.StrEqual("*") {
+	if !v.Exists() || v.StrEqual("*") {
 		return Selector{All: true}, nil
 	}
 	if v.Kind() != rawjson.Array {
@@ -154,10 +152,7 @@ func (p *Policy) UnmarshalJSON(b []byte) error {
 	if err != nil {
 		return err
 	}
-	*p = Policy{}
-	if parsed != nil {
-		*p = *parsed
-	}
+	*p = optional.Value(parsed)
 	return nil
 }
 

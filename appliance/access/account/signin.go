@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
@@ -91,9 +92,7 @@ func (s *Service) SignInWithKey(ctx context.Context, key secret.Text) (out Entry
 	}
 	err = s.p.Store.Update(ctx, "sign in", func(tx *store.Tx) (err error) {
 		n := Session{Kind: OfKey, OwnerID: uuid.MustParse(who.ID), Name: who.Name, ExpiresAt: tx.Now().Add(totalAge)}
-		if !who.ExpiresAt.IsZero() && who.ExpiresAt.Before(n.ExpiresAt) {
-			n.ExpiresAt = who.ExpiresAt
-		}
+		n.ExpiresAt = clock.Sooner(n.ExpiresAt, who.ExpiresAt)
 		out, err = s.begin(ctx, tx, n)
 		return err
 	})

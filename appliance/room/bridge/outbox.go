@@ -66,7 +66,7 @@ func (s *Service) Appending(tx *store.Tx, r *room.Room, it room.Item) error {
 	if err != nil || len(copies) > 0 { // it came from there
 		return err
 	}
-	files, err := attachments(it)
+	files, err := it.Files()
 	for part := 0; part <= len(files) && err == nil; part++ {
 		if part == 0 && strings.TrimSpace(it.Body) == "" {
 			continue
@@ -107,11 +107,4 @@ func (s *Service) Revising(tx *store.Tx, it room.Item) error {
 		return nil
 	}
 	return s.enqueue(tx, p, entry{action: next, itemNo: it.No})
-}
-
-func attachments(it room.Item) (files []room.Attachment, err error) {
-	if it.Attachments != nil {
-		err = store.FromJSON(string(it.Attachments), &files)
-	}
-	return files, err
 }

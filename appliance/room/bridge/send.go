@@ -173,7 +173,7 @@ func (c *connection) compose(ctx context.Context, tx store.Reader, d *delivery) 
 		d.out.Mentions, err = outwardMentions(tx, d.item)
 		return err
 	}
-	files, err := attachments(d.item)
+	files, err := d.item.Files()
 	if err != nil {
 		return err
 	}

@@ -33,12 +33,12 @@ const (
 	InGap      Code = "gap"         // passed over: the connection was told of a gap that it fell into
 )
 
-// How an event ended on a stream.
+// How an event ended on a stream. Each is also the answer that it leads to.
 const (
-	OutcomeDelivered  = "delivered"
-	OutcomeFiltered   = "filtered"
-	OutcomeNotCovered = "not_covered"
-	OutcomeGap        = "gap"
+	OutcomeDelivered  = string(Delivered)
+	OutcomeFiltered   = string(Filtered)
+	OutcomeNotCovered = string(NotCovered)
+	OutcomeGap        = string(InGap)
 )
 
 // Queued is the event of the item that waits for the agent.
@@ -241,7 +241,7 @@ func (e *explanation) path(c *Connection) Path {
 		p.State, p.Text = Passed, fmt.Sprintf("no longer waits for it: this is event %d, and the connection has read up to event %d.", e.Queued.Sequence, c.Cursor)
 		for _, d := range e.Deliveries {
 			if d.Connection == c.ID {
-				p.State = outcome(d.Outcome)
+				p.State = Code(d.Outcome)
 			}
 		}
 	case c.MCP && e.Item.Kind == room.ItemMessage && e.Queued.Flag:
@@ -264,18 +264,6 @@ func (e *explanation) path(c *Connection) Path {
 	return p
 }
 
-func outcome(s string) Code {
-	switch s {
-	case OutcomeDelivered:
-		return Delivered
-	case OutcomeFiltered:
-		return Filtered
-	case OutcomeGap:
-		return InGap
-	}
-	return NotCovered
-}
-
 // over answers when no stream delivered the event and none will.
 func (e *explanation) over() {
 	for _, c := range []Code{InGap, Filtered, NotCovered} {
@@ -286,7 +274,7 @@ func (e *explanation) over() {
 			}
 		}
 		for _, d := range e.Deliveries {
-			if outcome(d.Outcome) == c {
+			if Code(d.Outcome) == c {
 				e.passedOver(c, d.Connection)
 				return
 			}

@@ -41,7 +41,7 @@ func (f *Feed) Queue(tx *store.Tx, cast *room.Cast, it room.Item, a Audience) er
 			return err
 		}
 	}
-	d := delivery{feed: f, body: body, commands: a.Commands, placed: placed, event: Event{Kind: kindOf(it.Kind), Room: cast.Room.Ref(),
+	d := delivery{feed: f, commands: a.Commands, placed: placed, event: Event{Kind: kindOf(it.Kind), Room: cast.Room.Ref(),
 		ItemNo: it.No, queuedAt: tx.Now(), body: body}}
 	tx.AfterCommit(d.run)
 	tx.InDoubt(d.unsure)
@@ -109,7 +109,6 @@ func (f *Feed) place(tx *store.Tx, cast *room.Cast, it *room.Item, a *Audience) 
 type delivery struct {
 	feed     *Feed
 	event    Event // what all have in common
-	body     *Body
 	commands map[int64]room.Command
 	placed   []Placed
 }
@@ -117,16 +116,14 @@ type delivery struct {
 // unsure stands in for run when nobody knows whether the events are stored: those who read look for themselves.
 func (d *delivery) unsure() {
 	for _, p := range d.placed {
-		if t := d.feed.tails.get(p.AgentNo); t != nil {
-			wakeAll(t.reset())
-		}
+		d.feed.resetTail(p.AgentNo)
 	}
 }
 
 // run is called after COMMIT, on the writer's goroutine.
 func (d *delivery) run() {
 	d.feed.observer.Queued(d.event.Kind, len(d.placed))
-	d.feed.bodies.put(d.body)
+	d.feed.bodies.put(d.event.body)
 	for _, p := range d.placed {
 		t := d.feed.tails.get(p.AgentNo)
 		if t == nil {
@@ -196,9 +193,12 @@ func (f *Feed) ForgetAgent(tx *store.Tx, agentNo int64) error {
 // resetAfter has the writer and the agent's readers read the database again.
 func (f *Feed) resetAfter(tx *store.Tx, agentNo int64) {
 	f.ends.forget(agentNo)
-	tx.Hint(func() {
-		if t := f.tails.get(agentNo); t != nil {
-			wakeAll(t.reset())
-		}
-	})
+	tx.Hint(func() { f.resetTail(agentNo) })
+}
+
+// resetTail has the agent's readers, if there are any, read the database again.
+func (f *Feed) resetTail(agentNo int64) {
+	if t := f.tails.get(agentNo); t != nil {
+		wakeAll(t.reset())
+	}
 }

@@ -58,7 +58,7 @@ func (f *Feed) recoverSome(tx *store.Tx) (more bool, err error) {
 		return false, err
 	}
 	if len(agents) == 0 {
-		return false, endRecovery(tx)
+		return false, store.DeleteMeta(tx, metaRecovering)
 	}
 	for removed := int64(0); len(agents) > 0 && removed < recoverRows; agents = agents[1:] {
 		n, err := f.recoverAgent(tx, agents[0])

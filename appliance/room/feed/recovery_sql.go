@@ -16,7 +16,3 @@ func selectRecovery(tx store.Reader) (throughAgent int64, running bool, err erro
 func SetRecovery(tx *store.Tx, throughAgent int64) error {
 	return store.SetMetaNumber(tx, metaRecovering, throughAgent)
 }
-
-func endRecovery(tx *store.Tx) error {
-	return tx.Do(`DELETE FROM meta WHERE key = ?`, metaRecovering)
-}

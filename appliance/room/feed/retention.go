@@ -73,11 +73,7 @@ func (f *Feed) ageLimit(now time.Time) (time.Time, bool) {
 	if now.Sub(f.start) <= f.age || f.pruning.Paused() {
 		return time.Time{}, false
 	}
-	limit := now.Add(-f.age)
-	if certain := date.Cutoff(f.clock, f.age); certain.Before(limit) {
-		limit = certain
-	}
-	return limit, true
+	return clock.Earlier(now.Add(-f.age), date.Cutoff(f.clock, f.age)), true
 }
 
 func (f *Feed) isAged(now time.Time) func(Event) bool {
@@ -206,9 +202,7 @@ func (f *Feed) Sweep(ctx context.Context) (n int, err error) {
 		if err != nil {
 			return n, err
 		}
-		if !kept.IsZero() && kept.Before(oldest) {
-			oldest = kept
-		}
+		oldest = clock.Sooner(oldest, kept)
 		if len(agents) < scanAgents {
 			break
 		}

@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"slices"
 	"sync"
 )
 
@@ -95,15 +96,9 @@ func (t *tail) add(r *Reader) {
 func (t *tail) remove(r *Reader) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	left := make([]*Reader, 0, len(t.readers))
-	for _, other := range t.readers {
-		if other != r {
-			left = append(left, other)
-		}
-	}
-	t.readers = left
+	t.readers = slices.DeleteFunc(slices.Clone(t.readers), func(other *Reader) bool { return other == r })
 	t.shed()
-	return len(left) == 0
+	return len(t.readers) == 0
 }
 
 // last is the highest number the tail knows of.

@@ -82,7 +82,7 @@ func (d *Identity) register(ctx context.Context, tx *store.Tx, by Registrant, n 
 		if out.Agent.No, err = insertAgent(tx, out.Agent, hash); err != nil {
 			return Registered{}, err
 		}
-		return out, d.recordAgent(ctx, tx, by.actor(), "room_agent.registered", out.Agent, registeredBy(by))
+		return out, d.recordAgent(ctx, tx, by.Owner.Actor(), "room_agent.registered", out.Agent, registeredBy(by))
 	case err != nil:
 		return Registered{}, err
 	case !n.Overwrite || out.Agent.OwnerNo != by.Owner.No:
@@ -97,11 +97,8 @@ func (d *Identity) register(ctx context.Context, tx *store.Tx, by Registrant, n 
 	if err := d.updateAgent(tx, &out.Agent); err != nil {
 		return Registered{}, err
 	}
-	return out, d.recordAgent(ctx, tx, by.actor(), "room_agent.rotated", out.Agent, registeredBy(by))
+	return out, d.recordAgent(ctx, tx, by.Owner.Actor(), "room_agent.rotated", out.Agent, registeredBy(by))
 }
-
-// actor is who registers, for the audit log.
-func (r Registrant) actor() room.Actor { return r.Owner.Actor() }
 
 func registeredBy(r Registrant) map[string]any {
 	if r.KeyID == uuid.Nil {

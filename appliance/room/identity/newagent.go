@@ -2,6 +2,7 @@ package identity
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -79,8 +80,7 @@ func ParseProfile(b json.RawMessage) (room.Profile, error) {
 	}
 	p := room.Profile{Commands: NoCommands()}
 	if err := json.Unmarshal(b, &p); err != nil {
-		var typed *json.UnmarshalTypeError
-		if errors.As(err, &typed) && typed.Field != "" {
+		if typed, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && typed.Field != "" {
 			return p, fault.Field("integration_profile."+typed.Field, "must not be a JSON %s", typed.Value)
 		}
 		return p, fault.Field("integration_profile", "must be an object")
@@ -166,22 +166,14 @@ func (n *NewAgent) check() error {
 	if err := room.ValidName("name", n.Name); err != nil {
 		return err
 	}
-	if n.ConnectorType == "" {
-		n.ConnectorType = "external"
-	}
-	err := checkText("description", n.Description, maxDescription)
-	if err == nil {
-		err = checkLine("connector_type", n.ConnectorType, 1, maxConnector)
-	}
-	if err == nil {
-		err = checkLook(n.DisplayName, n.IconURL)
-	}
-	if err == nil {
-		err = checkProfile(n.Profile)
-	}
-	if err == nil {
-		err = n.checkDocuments()
-	}
+	n.ConnectorType = cmp.Or(n.ConnectorType, "external")
+	err := cmp.Or(
+		checkText("description", n.Description, maxDescription),
+		checkLine("connector_type", n.ConnectorType, 1, maxConnector),
+		checkLook(n.DisplayName, n.IconURL),
+		checkProfile(n.Profile),
+		n.checkDocuments(),
+	)
 	if err != nil {
 		return err
 	}

@@ -16,11 +16,8 @@ import (
 // Detach removes the rows of a deleted message's files, except those that another message names. It returns the contents that no row
 // has any more, for Erase, and counts those that stay.
 func Detach(tx *store.Tx, it room.Item) (unused [][32]byte, kept int, err error) {
-	if it.Attachments == nil {
-		return nil, 0, nil
-	}
-	var files []room.Attachment
-	if err := store.FromJSON(string(it.Attachments), &files); err != nil {
+	files, err := it.Files()
+	if err != nil || it.Attachments == nil {
 		return nil, 0, err
 	}
 	if err := deleteAttachments(tx, it.No); err != nil {

@@ -99,16 +99,7 @@ func cleanType(declared string) string {
 
 // plainToken is a name as registered types have them: letters, digits and a few marks.
 func plainToken(s string) bool {
-	if s == "" {
-		return false
-	}
-	for i := range len(s) {
-		c := s[i]
-		if !('a' <= c && c <= 'z' || '0' <= c && c <= '9' || strings.IndexByte(".+-_", c) >= 0) {
-			return false
-		}
-	}
-	return true
+	return s != "" && strings.Trim(s, "abcdefghijklmnopqrstuvwxyz0123456789.+-_") == ""
 }
 
 // messageType is the msgtype of an attachment (rooms D.6). A drawing that can hold a program is a file.

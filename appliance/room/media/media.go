@@ -81,15 +81,9 @@ type Media struct {
 
 // New makes the directory, removes what an interrupted upload left in it, and sums up what is kept.
 func New(ctx context.Context, st store.Lane, o Options) (*Media, error) {
-	if o.MaxFile == 0 {
-		o.MaxFile = DefaultMaxFile
-	}
-	if o.MaxFiles == 0 {
-		o.MaxFiles = DefaultMaxFiles
-	}
-	if o.Reserve == 0 {
-		o.Reserve = DefaultReserve
-	}
+	o.MaxFile = cmp.Or(o.MaxFile, DefaultMaxFile)
+	o.MaxFiles = cmp.Or(o.MaxFiles, DefaultMaxFiles)
+	o.Reserve = cmp.Or(o.Reserve, DefaultReserve)
 	if o.Clock == nil {
 		o.Clock = clock.System()
 	}

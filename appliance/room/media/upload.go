@@ -104,9 +104,9 @@ func (u *Upload) receive(ctx context.Context, rec *received, declared string, f 
 	case err != nil:
 		return diskError("write a file", err)
 	case n == 0:
-		return fault.Field("files", "%s is empty", quoteName(rec.filename))
+		return fault.Field("files", "%q is empty", rec.filename)
 	case n > limit:
-		return fault.Field("files", "%s is larger than %d bytes (room.media_size)", quoteName(rec.filename), limit)
+		return fault.Field("files", "%q is larger than %d bytes (room.media_size)", rec.filename, limit)
 	}
 	if err := f.Sync(); err != nil {
 		return diskError("force a file to disk", err)
@@ -303,5 +303,3 @@ func freeBytes(dir string) (int64, error) {
 	free, _, err := store.DiskSpace(dir)
 	return free, err
 }
-
-func quoteName(s string) string { return fmt.Sprintf("%q", s) }

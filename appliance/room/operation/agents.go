@@ -85,9 +85,9 @@ func (r *request) shownAgent(a room.Agent) (listedAgent, error) {
 		return listedAgent{}, fault.Wrap(fault.Internal, err, "read the tools and models of %s", a.Name)
 	}
 	shown := listedAgent{ID: a.ID, Name: a.Name, DisplayName: optional.Of(a.DisplayName), Description: a.Description,
-		Type: optional.Of(a.Type), Connected: len(r.svc.Connections.List(a.No)) > 0, Note: note(a), IconURL: optional.Of(a.IconURL),
+		Type: optional.Of(a.Type), Connected: len(r.svc.Connections.List(a.No)) > 0, Note: identity.OwnerOnlyHint(a), IconURL: optional.Of(a.IconURL),
 		ConnectorType: a.ConnectorType, ConnectionModel: a.Profile.ConnectionModel, ToolCount: len(tools), ModelCount: len(models),
-		OwnerID: idOrNull(a.OwnerID), OwnerName: optional.Of(a.OwnerName), CreatedAt: millis(a.CreatedAt), KnownType: optional.Of(a.Type)}
+		OwnerID: idOrNull(a.OwnerID), OwnerName: optional.Of(a.OwnerName), CreatedAt: a.CreatedAt.UnixMilli(), KnownType: optional.Of(a.Type)}
 	if a.ParentNo != 0 {
 		parent, err := r.svc.Identity.AgentByNo(r.ctx, a.ParentNo)
 		if err != nil && !fault.Is(err, fault.NotFound) {

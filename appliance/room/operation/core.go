@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/room"
+	"signalbox/appliance/room/identity"
 	"signalbox/appliance/room/timeline"
 )
 
@@ -148,7 +149,7 @@ func (r *request) participants(id uuid.UUID, roomNo int64) ([]participant, error
 		list = append(list, participant{ID: m.Agent.ID.String(), Name: m.Agent.Name, Type: "agent",
 			AgentType: optional.Of(m.Agent.Type), CanDelegate: m.Agent.Profile.TaskProtocol.CanDelegate,
 			CanAccept: m.Agent.Profile.TaskProtocol.CanAccept,
-			Status:    &status, RoomRole: optional.Of(held[m.Agent.No]), Alias: optional.Of(m.Alias), Note: note(m.Agent)})
+			Status:    &status, RoomRole: optional.Of(held[m.Agent.No]), Alias: optional.Of(m.Alias), Note: identity.OwnerOnlyHint(m.Agent)})
 	}
 	for _, m := range people {
 		list = append(list, participant{ID: m.Person.ID.String(), Name: m.Person.Name, Type: "user"})
@@ -289,7 +290,7 @@ type roomHistory struct {
 }
 
 func entry(it room.Item) contextEntry {
-	at := millis(it.At)
+	at := it.At.UnixMilli()
 	e := contextEntry{ID: it.ID, Kind: &it.Kind, Sender: &it.SenderID, SenderName: &it.SenderName, Body: &it.Body, Timestamp: &at,
 		Attachments: room.WithMediaHandles(it.Attachments), OnBehalfOf: it.OnBehalfOf}
 	if e.Attachments == nil {
@@ -349,8 +350,7 @@ func (r *request) readContext() (any, error) {
 func history(h timeline.History) roomHistory {
 	out := roomHistory{Threads: make([]contextThread, len(h.Threads)), Truncated: h.Truncated}
 	if !h.Oldest.IsZero() {
-		at := millis(h.Oldest)
-		out.Oldest = &at
+		out.Oldest = new(h.Oldest.UnixMilli())
 	}
 	for i, t := range h.Threads {
 		root := contextEntry{ID: t.Root.Item.ID, Elided: true}

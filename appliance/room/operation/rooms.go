@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/directory"
+	"signalbox/appliance/room/identity"
 )
 
 var (
@@ -148,9 +150,7 @@ func (r *request) createRoom() (any, error) {
 		ReadVisibility: room.Visibility(r.text("read_visibility")), WriteVisibility: room.Visibility(r.text("write_visibility")),
 		Group: r.text("group_name"), WithChildrenOf: r.names("include_subagents_for"),
 		People: introductions(r.names("user_names"))}
-	if n.WriteVisibility == "" {
-		n.WriteVisibility = n.ReadVisibility
-	}
+	n.WriteVisibility = cmp.Or(n.WriteVisibility, n.ReadVisibility)
 	var err error
 	if n.Agents, err = r.invitations(); err != nil {
 		return nil, err
@@ -260,7 +260,7 @@ func (r *request) detail(m room.Room) (roomDetail, error) {
 	return roomDetail{ID: m.ID, Name: m.Name, Description: m.Description, Instructions: m.Instructions, Channel: m.Channel,
 		OwnerID: idOrNull(m.OwnerID), Group: optional.Of(m.GroupName), ReadVisibility: m.ReadVisibility,
 		WriteVisibility: m.WriteVisibility, InternalOnly: m.InternalOnly, Archived: m.ArchivedAt != nil, Member: in,
-		CreatedAt: millis(m.CreatedAt), UpdatedAt: millis(m.UpdatedAt), BridgeID: m.Bridge.ID}, err
+		CreatedAt: m.CreatedAt.UnixMilli(), UpdatedAt: m.UpdatedAt.UnixMilli(), BridgeID: m.Bridge.ID}, err
 }
 
 func (r *request) updateRoom() (any, error) {
@@ -271,15 +271,9 @@ func (r *request) updateRoom() (any, error) {
 	c := directory.RoomChange{Name: given[string](r, "name"), Description: given[string](r, "description"),
 		Instructions: given[string](r, "instructions"), InternalOnly: given[bool](r, "internal_only"),
 		Group: given[string](r, "group_name")}
-	if s := given[string](r, "channel_type"); s != nil {
-		c.Channel = (*room.ChannelType)(s)
-	}
-	if s := given[string](r, "read_visibility"); s != nil {
-		c.ReadVisibility = (*room.Visibility)(s)
-	}
-	if s := given[string](r, "write_visibility"); s != nil {
-		c.WriteVisibility = (*room.Visibility)(s)
-	}
+	c.Channel = (*room.ChannelType)(given[string](r, "channel_type"))
+	c.ReadVisibility = (*room.Visibility)(given[string](r, "read_visibility"))
+	c.WriteVisibility = (*room.Visibility)(given[string](r, "write_visibility"))
 	m, err := r.svc.Directory.Update(r.ctx, r.actor, id, c)
 	if err != nil {
 		return nil, err
@@ -404,7 +398,7 @@ func (r *request) inviteAgent() (any, error) {
 		}
 	}
 	joined, err := r.svc.Directory.Invite(r.ctx, r.actor, id, []directory.Invitation{inv})
-	return invitedAgent{id, inv.Name, len(joined) > 0, note(a)}, err
+	return invitedAgent{id, inv.Name, len(joined) > 0, identity.OwnerOnlyHint(a)}, err
 }
 
 type addedUsers struct {
@@ -448,6 +442,5 @@ func idOrNull(id uuid.UUID) *string {
 	if id == uuid.Nil {
 		return nil
 	}
-	s := id.String()
-	return &s
+	return new(id.String())
 }

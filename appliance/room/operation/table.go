@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"slices"
 	"strings"
 	"sync"
 
@@ -111,10 +112,8 @@ func New(s Services) *Table {
 var operations = table(coreOperations, roomOperations, roleOperations, referenceOperations, documentOperations, linkOperations,
 	groupOperations, agentOperations, fileOperations, approvalOperations)
 
-func table(groups ...[]operation) (all []operation) {
-	for _, g := range groups {
-		all = append(all, g...)
-	}
+func table(groups ...[]operation) []operation {
+	all := slices.Concat(groups...)
 	for i := range all {
 		if op := &all[i]; op.bound {
 			op.args = append(op.args, arg{"room_id", text, false, nil, roomHelp})

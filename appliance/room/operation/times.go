@@ -20,6 +20,3 @@ func (r *request) instant(name string) (*time.Time, error) {
 	}
 	return &t, nil
 }
-
-// millis is a time on the wire.
-func millis(t time.Time) int64 { return t.UnixMilli() }

@@ -67,13 +67,13 @@ func (t *Timeline) append(tx *store.Tx, cast *room.Cast, spot *Spot, n NewItem, 
 	if err := t.feed.Queue(tx, cast, it, a); err != nil {
 		return room.Item{}, err
 	}
-	if t.appending != nil {
-		if err := t.appending(tx, &cast.Room, it); err != nil {
+	if t.o.Appending != nil {
+		if err := t.o.Appending(tx, &cast.Room, it); err != nil {
 			return room.Item{}, err
 		}
 	}
 	spot.Position, spot.At = it.Position, it.At
-	tx.AfterCommit(func() { t.appended(it.Kind, it.SenderKind) })
+	tx.AfterCommit(func() { t.o.Appended(it.Kind, it.SenderKind) })
 	tx.Hint(func() { t.hub.Wake(RoomKey{cast.Room.No}) })
 	return it, nil
 }

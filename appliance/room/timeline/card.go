@@ -21,7 +21,7 @@ func (t *Timeline) PostCard(tx *store.Tx, by room.Actor, threadID string, n Noti
 		return room.Item{}, err
 	}
 	n.Link += Anchor(s.root.id, s.spot.Position+1)
-	return t.Append(tx, s.cast, NewItem{Kind: room.ItemMessage, Sender: room.Platform(), Body: n.body(t.maxBody), ThreadNo: s.root.no,
+	return t.Append(tx, s.cast, NewItem{Kind: room.ItemMessage, Sender: room.Platform(), Body: n.body(t.o.MaxBody), ThreadNo: s.root.no,
 		ThreadID: s.root.id}, feed.Audience{})
 }
 
@@ -40,7 +40,7 @@ func (t *Timeline) ReviseCard(tx *store.Tx, id uuid.UUID, n Notification) error 
 		return store.NoRowIsZero(err)
 	}
 	n.Link += Anchor(it.ThreadID, it.Position)
-	return t.rewrite(tx, it, n.body(t.maxBody))
+	return t.rewrite(tx, it, n.body(t.o.MaxBody))
 }
 
 // RetitleCard replaces the first line of a card, unless it is deleted.

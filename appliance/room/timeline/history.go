@@ -1,7 +1,9 @@
 package timeline
 
 import (
+	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"sort"
 	"time"
@@ -56,11 +58,7 @@ func (t *Timeline) History(ctx context.Context, actor room.Actor, q HistoryQuery
 	limit := min(max(q.Limit, 1), MaxHistory)
 	var out History
 	err := t.store.View(ctx, func(tx store.Reader) error {
-		spot, err := selectSpot(tx, q.RoomID)
-		if err != nil {
-			return noRoom(err, q.RoomID)
-		}
-		cast, err := t.casts.At(tx, spot.RoomNo, spot.CastRevision)
+		spot, cast, err := t.findRoom(tx, q.RoomID)
 		if err != nil {
 			return err
 		}
@@ -157,11 +155,7 @@ func threads(tx store.Reader, entries []room.Item) ([]HistoryThread, error) {
 			}
 		}
 	}
-	order := make([]int64, 0, len(byRoot))
-	for no := range byRoot {
-		order = append(order, no)
-	}
-	sort.Slice(order, func(i, j int) bool { return latest[order[i]] < latest[order[j]] })
+	order := slices.SortedFunc(maps.Keys(byRoot), func(a, b int64) int { return cmp.Compare(latest[a], latest[b]) })
 	out := make([]HistoryThread, 0, len(order))
 	for _, no := range order {
 		out = append(out, *byRoot[no])

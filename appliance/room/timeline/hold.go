@@ -30,11 +30,6 @@ type holds struct {
 	deadlines map[int64]time.Duration // by the clock's Elapsed; 0 until RunHolds has seen the agent
 }
 
-func (h *holds) init() {
-	h.added = make(chan struct{}, 1)
-	h.deadlines = map[int64]time.Duration{}
-}
-
 func (h *holds) add(agentNo int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -24,9 +24,6 @@ type clientCounts struct {
 func (c *clientCounts) add(agentNo int64, n int) (open int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.open == nil {
-		c.open = map[int64]int{}
-	}
 	c.open[agentNo] += n
 	if open = c.open[agentNo]; open == 0 {
 		delete(c.open, agentNo)

@@ -183,7 +183,7 @@ func (t *Timeline) postNotification(tx *store.Tx, s *scene, n Notification, root
 		n.Headline, audience.Flagged = "@"+agent.Name+" "+n.Headline, map[int64]bool{agent.No: true}
 	}
 	sum := sha256.Sum256(n.ID[:])
-	it, err := t.append(tx, s.cast, &s.spot, NewItem{Kind: room.ItemMessage, Sender: room.Platform(), Body: n.body(t.maxBody),
+	it, err := t.append(tx, s.cast, &s.spot, NewItem{Kind: room.ItemMessage, Sender: room.Platform(), Body: n.body(t.o.MaxBody),
 		ThreadNo: root.no, ThreadID: root.id, RequestID: requestID, Digest: sum[:]}, audience)
 	if err != nil {
 		return err

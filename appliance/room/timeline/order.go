@@ -52,7 +52,7 @@ func (t *Timeline) create(tx *store.Tx, o order, it room.Item) (order, error) {
 		return o, err
 	}
 	if !o.isLater() { // readers get it with its message
-		return o, t.orderChanged(tx, o.Order)
+		return o, t.o.OrderChanged(tx, o.Order)
 	}
 	return o, t.announce(tx, &o)
 }
@@ -88,7 +88,7 @@ func (t *Timeline) announce(tx *store.Tx, o *order) error {
 	if err := t.Refresh(tx, o.MessageNo); err != nil {
 		return err
 	}
-	return t.orderChanged(tx, o.Order)
+	return t.o.OrderChanged(tx, o.Order)
 }
 
 // finish gives an open order its final state.
@@ -107,15 +107,13 @@ func (t *Timeline) finish(tx *store.Tx, o *order, state room.OrderState, reason 
 	if state == room.OrderDone {
 		o.Progress = ""
 	}
-	if wasQueued {
-		if err := t.takeBackEvent(tx, o); err != nil {
-			return err
-		}
+	if !wasQueued {
+		return t.save(tx, o)
 	}
-	if wasQueued {
-		return t.saveMoved(tx, o)
+	if err := t.takeBackEvent(tx, o); err != nil {
+		return err
 	}
-	return t.save(tx, o)
+	return t.saveMoved(tx, o)
 }
 
 // end is finish with a notice in the order's thread, because a status line that changes notifies nobody.

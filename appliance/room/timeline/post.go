@@ -181,8 +181,8 @@ func (t *Timeline) check(d Draft) error {
 	switch {
 	case strings.TrimSpace(d.Body) == "" && len(d.Attachments) == 0:
 		return fault.Field("body", "must not be empty")
-	case len(d.Body) > t.maxBody:
-		return fault.Field("body", "must be at most %d bytes (room.message_size)", t.maxBody)
+	case len(d.Body) > t.o.MaxBody:
+		return fault.Field("body", "must be at most %d bytes (room.message_size)", t.o.MaxBody)
 	case !utf8.ValidString(d.Body):
 		return fault.Field("body", "must be UTF-8")
 	case len(d.Attachments) > maxAttachments:
@@ -231,10 +231,7 @@ func (t *Timeline) enter(tx store.Reader, d Draft) (scene, error) {
 	if d.RoomID, _, err = txnRoom(tx, d); err != nil {
 		return s, err
 	}
-	if s.spot, err = selectSpot(tx, d.RoomID); err != nil {
-		return s, noRoom(err, d.RoomID)
-	}
-	if s.cast, err = t.casts.At(tx, s.spot.RoomNo, s.spot.CastRevision); err != nil {
+	if s.spot, s.cast, err = t.findRoom(tx, d.RoomID); err != nil {
 		return s, err
 	}
 	if s.actor, err = t.member(tx, s.cast, d.Actor); err != nil {
@@ -264,11 +261,17 @@ func (s *scene) item(d Draft, kind room.ItemKind) NewItem {
 		ThreadID: s.root.id, Attachments: d.Attachments, RequestID: d.requestID(), Digest: s.digest, stored: d.Relay.Stored}
 }
 
-func noRoom(err error, id uuid.UUID) error {
+// findRoom returns the end of a room's log with its cast, or room.NotFound.
+func (t *Timeline) findRoom(tx store.Reader, id uuid.UUID) (Spot, *room.Cast, error) {
+	spot, err := selectSpot(tx, id)
 	if fault.Is(err, fault.NotFound) {
-		return room.NotFound(id)
+		err = room.NotFound(id)
 	}
-	return err
+	if err != nil {
+		return spot, nil, err
+	}
+	cast, err := t.casts.At(tx, spot.RoomNo, spot.CastRevision)
+	return spot, cast, err
 }
 
 // member returns the actor as it is now, or the refusal of an outsider. The platform is at home everywhere.
@@ -364,12 +367,8 @@ func (t *Timeline) roleHolders(ctx context.Context, roomID uuid.UUID) (map[int64
 	no, known := t.casts.Number(roomID)
 	if !known {
 		err := t.store.View(ctx, func(tx store.Reader) error {
-			spot, err := selectSpot(tx, roomID)
-			if err != nil {
-				return noRoom(err, roomID)
-			}
+			spot, _, err := t.findRoom(tx, roomID)
 			no = spot.RoomNo
-			_, err = t.casts.At(tx, spot.RoomNo, spot.CastRevision)
 			return err
 		})
 		if err != nil {

@@ -35,20 +35,20 @@ func (r Relay) restrict(s *scene, a room.Addressing, verdicts map[int64]verdict)
 func (r Relay) ignores(s *scene, m *room.Member) bool { return r.Passive || m.Agent.Ignores(s.actor) }
 
 // MaxBody is the size limit of a message, in bytes.
-func (t *Timeline) MaxBody() int { return t.maxBody }
+func (t *Timeline) MaxBody() int { return t.o.MaxBody }
 
 // update stores a new version of an item.
 func (t *Timeline) update(tx *store.Tx, it room.Item) error {
-	if err := item.Update(tx, it); err != nil || t.revising == nil {
+	if err := item.Update(tx, it); err != nil || t.o.Revising == nil {
 		return err
 	}
-	return t.revising(tx, it)
+	return t.o.Revising(tx, it)
 }
 
 // RelayDeletion passes a deleted item to its room's bridge once more.
 func (t *Timeline) RelayDeletion(tx *store.Tx, it room.Item) error {
-	if t.revising == nil {
+	if t.o.Revising == nil {
 		return nil
 	}
-	return t.revising(tx, it)
+	return t.o.Revising(tx, it)
 }

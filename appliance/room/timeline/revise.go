@@ -62,13 +62,11 @@ func (t *Timeline) Reword(tx *store.Tx, it room.Item, body string) (room.Item, e
 }
 
 func (t *Timeline) replaceText(tx *store.Tx, it room.Item, body string) (room.Item, error) {
-	d := Draft{Body: body}
-	if it.Attachments != nil {
-		if err := store.FromJSON(string(it.Attachments), &d.Attachments); err != nil {
-			return it, err
-		}
+	files, err := it.Files()
+	if err != nil {
+		return it, err
 	}
-	if err := t.check(d); err != nil {
+	if err := t.check(Draft{Body: body, Attachments: files}); err != nil {
 		return it, err
 	}
 	it.Body, it.EditedAt = body, tx.Now()

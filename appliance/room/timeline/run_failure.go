@@ -38,9 +38,6 @@ func maskDetail(detail string) string {
 func (f *runFailures) put(o *order, failure Failure) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.byRoom == nil {
-		f.byRoom = map[int64]map[uuid.UUID]Failure{}
-	}
 	if f.byRoom[o.RoomNo] == nil {
 		f.byRoom[o.RoomNo] = map[uuid.UUID]Failure{}
 	}

@@ -39,7 +39,7 @@ func (g *gate) needsCheck(o *order, now time.Time) bool {
 }
 
 func (t *Timeline) checkChannel(ctx context.Context, g *gate, o *order) error {
-	caughtUp, err := t.caughtUp(ctx, o.AgentNo, o.RoomNo)
+	caughtUp, err := t.o.CaughtUp(ctx, o.AgentNo, o.RoomNo)
 	if caughtUp {
 		g.caughtUp[o.RoomNo] = true
 	} else {

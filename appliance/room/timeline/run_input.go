@@ -155,7 +155,7 @@ func (t *Timeline) runInput(tx store.Reader, o *order) (*room.RunInput, error) {
 	if err != nil {
 		return nil, err
 	}
-	in := &room.RunInput{ID: o.ID, Agent: o.AgentName, ThreadID: o.ThreadID, Withheld: c.withheld, MaxReplyBytes: t.maxBody}
+	in := &room.RunInput{ID: o.ID, Agent: o.AgentName, ThreadID: o.ThreadID, Withheld: c.withheld, MaxReplyBytes: t.o.MaxBody}
 	if err := selectRunRoom(tx, o.RoomNo, in); err != nil {
 		return nil, err
 	}

@@ -49,13 +49,7 @@ func (l *runLeases) renew(id uuid.UUID) {
 func (l *runLeases) notePoll(agentNo int64, held []uuid.UUID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.polled == nil {
-		l.polled = map[int64]bool{}
-	}
 	l.polled[agentNo] = true
-	if l.held == nil {
-		l.held = map[int64][]uuid.UUID{}
-	}
 	for _, id := range held {
 		others := slices.DeleteFunc(l.held[agentNo], func(other uuid.UUID) bool { return other == id })
 		if len(others) > MaxRunning {
@@ -78,7 +72,7 @@ func (l *runLeases) sweep(running []order) (expired []order, polled map[int64]bo
 	}
 	polled = l.polled
 	l.missed = missed
-	l.polled = nil
+	l.polled = map[int64]bool{}
 	return expired, polled
 }
 

@@ -54,11 +54,7 @@ func (t *Timeline) PostTargeted(ctx context.Context, d Draft, targets Targets) (
 		if _, used, err := txnRoom(tx, d); used || err != nil { // a repeat is answered although a target has left since
 			return err
 		}
-		spot, err := selectSpot(tx, d.RoomID)
-		if err != nil {
-			return noRoom(err, d.RoomID)
-		}
-		cast, err := t.casts.At(tx, spot.RoomNo, spot.CastRevision)
+		_, cast, err := t.findRoom(tx, d.RoomID)
 		if err != nil {
 			return err
 		}
@@ -162,10 +158,8 @@ func listed(names []string) string {
 // mention is what a targeted body starts with.
 func mention(names, roles []string) string {
 	var b strings.Builder
-	for _, list := range [][]string{names, roles} {
-		for _, n := range list {
-			b.WriteString("@" + n + " ")
-		}
+	for _, n := range slices.Concat(names, roles) {
+		b.WriteString("@" + n + " ")
 	}
 	return b.String()
 }

@@ -64,20 +64,15 @@ type Timeline struct {
 	hub       *wake.Hub
 	directory Directory
 	questions Questions
-	maxBody   int
+	o         Options
 	casts     *roster.Cache
 	leases    runLeases
 	failures  runFailures
 	holds     holds
 	clients   clientCounts
-	appended  func(room.ItemKind, room.ActorKind)
 
 	lastBeforeStart int64 // the number of the newest item when Start was called
 
-	appending    func(*store.Tx, *room.Room, room.Item) error
-	revising     func(*store.Tx, room.Item) error
-	orderChanged func(*store.Tx, room.Order) error
-	caughtUp     func(ctx context.Context, agentNo, roomNo int64) (bool, error)
 }
 
 // New makes the log of a database. The hub carries RoomKey wakes.
@@ -94,12 +89,11 @@ func New(st store.Lane, f *feed.Feed, p Presence, hub *wake.Hub, o Options) *Tim
 	if o.CaughtUp == nil {
 		o.CaughtUp = func(context.Context, int64, int64) (bool, error) { return true, nil }
 	}
-	t := &Timeline{store: st, feed: f, presence: p, hub: hub, maxBody: o.MaxBody, appended: o.Appended, appending: o.Appending}
-	t.revising = o.Revising
-	t.orderChanged = o.OrderChanged
-	t.caughtUp = o.CaughtUp
-	t.casts = roster.NewCache(castMembers)
-	t.holds.init()
+	t := &Timeline{store: st, feed: f, presence: p, hub: hub, o: o, casts: roster.NewCache(castMembers)}
+	t.leases = runLeases{polled: map[int64]bool{}, held: map[int64][]uuid.UUID{}}
+	t.failures.byRoom = map[int64]map[uuid.UUID]Failure{}
+	t.holds = holds{added: make(chan struct{}, 1), deadlines: map[int64]time.Duration{}}
+	t.clients.open = map[int64]int{}
 	f.OnExpiry(t.announceExpired)
 	f.OnHold(t.mustWait)
 	return t
