@@ -68,12 +68,21 @@ func Done(action, targetType string, target uuid.UUID) Entry {
 
 // Row is an entry in its place in the chain: the columns of audit_log.
 type Row struct {
-	Entry
-	No      int64 // position; consecutive
-	EventID uuid.UUID
-	At      time.Time // UTC, whole microseconds
-	KeyID   string    // which chain key made Mac
-	Mac     []byte
+	No         int64 // position; consecutive
+	EventID    uuid.UUID
+	ProjectNo  int64 // 0: NULL
+	UserID     *string
+	Action     string
+	TargetType string
+	TargetID   *string
+	Result     string
+	Outcome    string
+	Metadata   []byte
+	SourceIP   *string
+	UserAgent  *string
+	At         time.Time // UTC, whole microseconds
+	KeyID      string    // which chain key made Mac
+	Mac        []byte
 }
 
 // Record is a row as a reader sees it.
@@ -123,9 +132,11 @@ func (e *Entry) row() (Row, error) {
 	default:
 		return Row{}, fault.New(fault.Internal, "audit entry %s has no outcome", e.Action)
 	}
-	r := Row{Entry: *e, EventID: uuid.New()}
-	r.Metadata, r.SourceIP, r.UserAgent = meta, cut(e.SourceIP, MaxSourceIP), cut(e.UserAgent, MaxUserAgent)
-	return r, nil
+	return Row{
+		EventID: uuid.New(), ProjectNo: e.ProjectNo, UserID: e.UserID, Action: e.Action, TargetType: e.TargetType,
+		TargetID: e.TargetID, Result: e.Result, Outcome: e.Outcome, Metadata: meta,
+		SourceIP: cut(e.SourceIP, MaxSourceIP), UserAgent: cut(e.UserAgent, MaxUserAgent),
+	}, nil
 }
 
 // cut shortens a stranger's text to n characters and makes it valid UTF-8 without NUL, which SQLite text cannot hold
