@@ -82,7 +82,7 @@ func (s *Stream) free() func(feed.Mention) bool {
 	a.mu.Lock()
 	defer a.unlock()
 	v, taken, getsAbove := a.look(), map[int64]bool{}, map[*Stream]int64{}
-maps.Copy(taken, a.handled)
+	maps.Copy(taken, a.handled)
 	for _, c := range a.conns {
 		if c != s.conn {
 			taken[c.sending] = true

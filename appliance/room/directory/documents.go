@@ -181,10 +181,10 @@ func (d *Directory) Documents(ctx context.Context, by room.Actor, id uuid.UUID) 
 		}
 		may, err := MayManage(tx, by, r)
 		if err != nil {
-return err
-}
-list = slices.DeleteFunc(all, func(doc Document) bool { return !doc.shownTo(by, may) })
-return nil
+			return err
+		}
+		list = slices.DeleteFunc(all, func(doc Document) bool { return !doc.shownTo(by, may) })
+		return nil
 	})
 	return list, err
 }
