@@ -107,7 +107,7 @@ func buildRooms(ctx context.Context, b *base, s *services) (plane, error) {
 			endWaits()
 		},
 		drain:           p.drainMCP,
-		closeTransports: p.closeTransports,
+		closeTransports: p.drainMCP,
 		close:           p.close,
 	}, nil
 }

@@ -130,12 +130,6 @@ func (p *rooms) mcpSessions() int {
 	return p.mcp.Sessions()
 }
 
-// closeTransports ends what the transports of the plane have running.
-func (p *rooms) closeTransports(ctx context.Context) error {
-	p.streams.Close()
-	return p.drainMCP(ctx)
-}
-
 // drainMCP ends the MCP sessions.
 func (p *rooms) drainMCP(ctx context.Context) error {
 	if p.mcp == nil {

@@ -106,9 +106,6 @@ func New(group *session.Group, s Services, o Options) *Server {
 	return v
 }
 
-// Close has nothing to end: the pings of a socket end with its session.
-func (v *Server) Close() {}
-
 // Routes registers the routes of streams and of what goes with them.
 func (v *Server) Routes(mux transport.Router) {
 	mux.HandleFunc("GET /agents/{agent_id}/connection/ws", v.serveSocket)
