@@ -29,7 +29,6 @@ This also works for archive jobs and commands to archive daemons, whose attempts
 prefix must be unique across all three.`,
 		Example: `  signalbox commands explain 7d2a
   signalbox commands explain 7d2a --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			at, err := onAnyPlane(opts, cmd, args[0])
 			switch {

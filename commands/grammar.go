@@ -92,6 +92,14 @@ func requiredArgs(cmd *cobra.Command) (n int) {
 	return n
 }
 
+// argsOfUsage accepts as many arguments as the usage line names. Those in brackets are optional, and dots repeat the last.
+func argsOfUsage(cmd *cobra.Command) cobra.PositionalArgs {
+	if last := strings.TrimRight(cmd.Use, "]"); strings.HasSuffix(last, "...") || strings.HasSuffix(last, "…") {
+		return cobra.MinimumNArgs(requiredArgs(cmd))
+	}
+	return cobra.RangeArgs(requiredArgs(cmd), len(strings.Fields(cmd.Use))-1)
+}
+
 // listOf is what a noun does without a verb; nil if that would need an argument.
 func listOf(noun *cobra.Command) *cobra.Command {
 	if verbs := childrenCalled(noun, []string{"list", "show"}); isGroup(noun) && len(verbs) > 0 && requiredArgs(verbs[0]) == 0 {

@@ -74,6 +74,7 @@ directory, or from another machine with --server and an API key. A noun alone li
 
 // checkUsage makes wrong arguments and unknown subcommands usage errors. Cobra reports them as plain errors, and it lets a
 // group command swallow an unknown subcommand as an argument. A group that has nothing to list shows its help.
+// A command sets Args only if its usage line does not say how many it takes.
 func checkUsage(cmd *cobra.Command) {
 	for _, sub := range cmd.Commands() {
 		checkUsage(sub)
@@ -94,7 +95,7 @@ func checkUsage(cmd *cobra.Command) {
 	}
 	check := cmd.Args
 	if check == nil {
-		check = cobra.NoArgs
+		check = argsOfUsage(cmd)
 	}
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if err := check(cmd, args); err != nil {

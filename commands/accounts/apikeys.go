@@ -49,7 +49,6 @@ With --bind the key works in one project only: the one of --project, or the defa
 Only an admin key reads private rooms and direct chats, unless you add --rooms all or the scope rooms:read.`,
 		Example: `  signalbox apikeys create ci --role operator --rooms none --expires-in-days 90 --out ci.key
   signalbox apikeys create dashboards --role viewer --project payments --bind --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			body := shape.NewAPIKey{Name: args[0], Role: &role}
 			if len(scopes) > 0 {
@@ -145,7 +144,6 @@ With --hand-over they stay valid, as if you had created them.
 		Example: `  signalbox apikeys revoke 91c4 --yes
   signalbox apikeys revoke 91c4 --also-disable all --yes
   signalbox apikeys revoke 91c4 --hand-over --yes`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c := opts.Client()
 			id, err := resolveAPIKey(cmd, c, args[0])

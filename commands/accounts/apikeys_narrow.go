@@ -28,7 +28,6 @@ The keys that it created keep their scopes.
 With --rooms none or public the key cannot post in rooms, and neither can the notification channels that it set up.`,
 		Example: `  signalbox apikeys narrow wall-display --rooms public --yes
   signalbox apikeys narrow deploy --scope projects:read,schedules:write --yes`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(scopes) == 0 && (rooms == "" || cmd.Flags().Changed("scope")) {
 				return cli.Usagef("say what the key keeps: give --rooms, or --scope with at least one scope")

@@ -31,7 +31,6 @@ func newConsoleLinkCommand(opts *cli.Options) *cobra.Command {
 --person lets that user choose a password. It needs the admin socket, so run it on the server.`,
 		Example: `  signalbox console link
   signalbox console link --person ben@example.com --reset-two-factor`,
-		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			var c *cli.Client
 			var id string
@@ -66,7 +65,6 @@ func newPeopleResetCommand(opts *cli.Options) *cobra.Command {
 password stays the same until it is used.`,
 		Example: `  signalbox users reset ben@example.com
   signalbox users reset ben@example.com --reset-two-factor`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, id, err := opts.Find(cmd.Context(), cli.KindPerson, args[0])

@@ -23,7 +23,6 @@ func NewInvitationsCommand(opts *cli.Options) *cobra.Command {
 		Short: "Revoke an invitation, named by its email or id",
 		Example: `  signalbox invitations revoke ben@example.com
   signalbox invitations revoke 3c1aca06 --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return opts.DeleteListed(cmd.Context(), "invitations", "invitation", args[0], "revoked")
@@ -46,7 +45,6 @@ With --room a new user becomes a guest, who reads and posts in that room only. P
 		Example: `  signalbox invitations create ben@example.com --role operator
   signalbox invitations create ada@example.com --role admin --all-projects
   signalbox invitations create mia@example.com --room plaza`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			body, err := newInvitation(opts, cmd, args[0], role, into, everywhere)
 			if err != nil {

@@ -70,7 +70,6 @@ func newPeopleShowCommand(opts *cli.Options) *cobra.Command {
 		Short: "Show a user",
 		Example: `  signalbox users show ben@example.com
   signalbox users show operator@localhost --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, id, err := opts.Find(cmd.Context(), cli.KindPerson, args[0])
@@ -113,7 +112,6 @@ With --password, you are prompted for one, or it is read from the first line of 
 other users of the machine could see. The admin role can manage everybody's rooms and agents.`,
 		Example: `  signalbox users create ben@example.com --name Ben
   signalbox users create ada@example.com --name Ada --role admin --password < ada.password`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			body := shape.NewUser{Email: args[0], Name: name, Role: role}
 			if name == "" {
@@ -157,7 +155,6 @@ func newPeoplePasswordCommand(opts *cli.Options) *cobra.Command {
 It is never an argument, which other users of the machine could see.`,
 		Example: `  signalbox users password ben@example.com
   signalbox users password ben@example.com < ben.password`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, id, err := opts.Find(cmd.Context(), cli.KindPerson, args[0])
@@ -188,7 +185,6 @@ func newPeopleRoleCommand(opts *cli.Options) *cobra.Command {
 refused. A user also sees and changes public rooms, and has rooms and agents of their own. An admin manages all of them.`,
 		Example: `  signalbox users role ben@example.com admin
   signalbox users role ben@example.com user --json`,
-		Args: cobra.ExactArgs(2),
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
 			if len(args) == 1 {
 				return personRoles, cobra.ShellCompDirectiveNoFileComp
@@ -230,7 +226,6 @@ change: rotate or revoke any that the disabled user still has.
 		Example: `  signalbox users disable ben@example.com
   signalbox users disable ben@example.com --also-disable notification_channel,schedule
   signalbox users disable ben@example.com --hand-over-to operator@localhost --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var query shape.HandOverQuery
@@ -276,7 +271,6 @@ func newPeopleEnableCommand(opts *cli.Options) *cobra.Command {
 		Short: "Enable a disabled user and their agents",
 		Example: `  signalbox users enable ben@example.com
   signalbox users enable ben@example.com --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return changePerson(opts, cmd, args[0], http.MethodPost, "enable", nil)

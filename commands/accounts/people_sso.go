@@ -19,7 +19,6 @@ func newPeopleLinkCommand(opts *cli.Options) *cobra.Command {
 whoever first signs in with its email address, if the provider has verified that address.`,
 		Example: `  signalbox users link ben@example.com
   signalbox users link ben@example.com --method proxy --subject ben`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return changePerson(opts, cmd, args[0], http.MethodPut, "sso", body)
@@ -40,7 +39,6 @@ func newPeopleUnlinkCommand(opts *cli.Options) *cobra.Command {
 		Long:  `Unlink a user from single sign-on. This ends the sessions that it began and removes the roles that groups gave.`,
 		Example: `  signalbox users unlink ben@example.com
   signalbox users unlink ben@example.com --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return changePerson(opts, cmd, args[0], http.MethodDelete, "sso", nil)
@@ -56,7 +54,6 @@ func newPeopleVerifyCommand(opts *cli.Options) *cobra.Command {
 invitations and roles for that address reach them. Until then, PERSON is their name or id.`,
 		Example: `  signalbox users verify Ben ben@example.com
   signalbox users verify Ben ben@example.com --json`,
-		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if args[1] == "" { // the request would link the account instead

@@ -65,7 +65,6 @@ func newProjectsShowCommand(opts *cli.Options) *cobra.Command {
 		Short: "Show one project",
 		Example: `  signalbox projects show
   signalbox projects show payments --json`,
-		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: cli.FirstArg(opts.CompleteProjects),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 {
@@ -134,7 +133,6 @@ func newProjectsCreateCommand(opts *cli.Options) *cobra.Command {
 		Long:  "Create a project. The slug is 3 to 50 lowercase letters, digits and hyphens; agents name it in Z4J_PROJECT_ID.",
 		Example: `  signalbox projects create payments
   signalbox projects create payments-staging --name "Payments (staging)" --environment staging --retention-days 7`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			given := flags.patch(cmd)
 			body := shape.NewProject{Slug: args[0], Name: cmp.Or(flags.name, args[0]), Description: given.Description.Value,
@@ -158,7 +156,6 @@ func newProjectsUpdateCommand(opts *cli.Options) *cobra.Command {
 		Use:               "update SLUG",
 		Short:             "Change fields of a project",
 		Example:           `  signalbox projects update payments --retention-days 14 --description "Card payments"`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cli.FirstArg(opts.CompleteProjects),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			body := flags.patch(cmd)
@@ -189,7 +186,6 @@ func newProjectsArchiveCommand(opts *cli.Options) *cobra.Command {
 		Short: "Archive a project: its agents are refused until it is activated again",
 		Example: `  signalbox projects archive payments-old --yes
   signalbox projects activate payments-old`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cli.FirstArg(opts.CompleteProjects),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c := opts.Client()
@@ -215,7 +211,6 @@ func newProjectsActivateCommand(opts *cli.Options) *cobra.Command {
 		Use:     "activate SLUG",
 		Short:   "Activate an archived project again",
 		Example: "  signalbox projects activate payments-old",
-		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return patchProject(cmd.Context(), opts, args[0], shape.ProjectPatch{IsActive: new(true)})
 		},

@@ -26,7 +26,6 @@ func NewSessionsCommand(opts *cli.Options) *cobra.Command {
 		Long:  "Sign one browser or client out. A session is named by its id, a unique id prefix, or the email of a user who has only one.",
 		Example: `  signalbox sessions end 3c1aca06
   signalbox sessions end ben@example.com --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return opts.DeleteListed(cmd.Context(), "sessions", "session", args[0], "ended")

@@ -33,7 +33,6 @@ The started copy opens no port, sends no notification and runs no schedule. It n
 backup.dir as the backup takes. A running server does the work itself, as its own user.`,
 		Example: fmt.Sprintf(`  signalbox %[1]s verify
   signalbox %[1]s verify /mnt/offsite/backups --json`, parent),
-		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			offsiteID := len(args) > 0 && namesBackupID(args[0]) && strings.Contains(args[0], "Z-") // other IDs match local backups first
 			if fromBucket && len(args) > 0 && !offsiteID {

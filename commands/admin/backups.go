@@ -39,7 +39,6 @@ attachments. Scheduled backups are pruned as they age; manual ones stay until yo
 the server last saw them.`,
 		Example: `  signalbox backups list
   signalbox backups list --json`,
-		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			all, err := fetchBackups(cmd.Context(), opts)
 			if err != nil {
@@ -109,7 +108,6 @@ func newBackupsCreateCommand(opts *cli.Options) *cobra.Command {
 The backup stays until you delete it. The master secret is not in it. With off-site backups, it is then sent in the background.`,
 		Example: `  signalbox backups create
   signalbox backups create --json`,
-		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c := opts.Client()
 			if !cmd.Flags().Changed("request-timeout") {

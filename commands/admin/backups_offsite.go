@@ -21,7 +21,6 @@ It also decides between a server and its clone: run it on the one to keep.
 No data moves between the two. As after a restore, work that came due meanwhile is held, and an admin must review access.`,
 		Example: `  signalbox backups take-over
   signalbox backups take-over --yes`,
-		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			u, err := newUpkeep(opts, cmd)
 			if err != nil {

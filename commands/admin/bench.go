@@ -74,7 +74,6 @@ The CA in --ca-file also applies to the agents' connections, even when the API i
   signalbox bench agents --transport longpoll --agents 20 --batch 10 --window 50
   signalbox bench agents --server https://signalbox.example.com --api-key-file admin.key --json
   signalbox bench agents --commands 0 --agent-env a.env --agent-env b.env`,
-		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return b.run(cmd.Context(), opts) },
 	}
 	f := cmd.Flags()

@@ -54,7 +54,6 @@ configured server is used: the run's routes are removed at the end, but its daem
   signalbox bench daemons --own-server --daemons 50 --jobs 100 --duration 30s
   signalbox bench daemons --own-server --daemons 2 --jobs 1 --files 200000 --json
   signalbox bench daemons --server https://signalbox.example.com --api-key-file admin.key --token-file daemon.token`,
-		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return b.run(cmd.Context(), opts) },
 	}
 	f := cmd.Flags()

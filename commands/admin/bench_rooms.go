@@ -42,7 +42,6 @@ command fail. The load comes from this process: on the server's own machine it t
   signalbox bench rooms --senders 1 --receivers 5000 --rate 5 --resume-storms 3
   signalbox bench rooms --senders 20 --rooms 10 --receivers 200 --sse --json
   signalbox bench rooms --server https://signalbox.example.com --api-key-file admin.key`,
-		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return b.run(cmd.Context(), opts) },
 	}
 	f := cmd.Flags()

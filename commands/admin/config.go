@@ -181,7 +181,6 @@ func newConfigInitCommand(opts *cli.Options) *cobra.Command {
 		Short: "Write a commented configuration file with every default; never overwrites",
 		Example: `  signalbox config init
   signalbox config init /etc/signalbox/signalbox.toml`,
-		Args: cobra.MaximumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			path := newConfigPath(args)
 			if opts.Assets.ExampleConfig == "" {

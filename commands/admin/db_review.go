@@ -14,7 +14,6 @@ func newDBReviewCommand(opts *cli.Options) *cobra.Command {
 		Long: `After a recovery, a reverted snapshot or the loss of the write-ahead log, revoked access may work again and deleted messages
 may be back. The server needs attention until an admin has checked that and confirmed it with this command.`,
 		Example: "  signalbox db review\n  signalbox db review --yes",
-		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !confirm.Yes {
 				opts.Out.Say("check `signalbox users list`, `signalbox apikeys list`, `signalbox sessions list`, `signalbox agents list`, " +

@@ -25,7 +25,6 @@ scripted agent proposes a retry in a room, and on Linux two archive daemons hold
 The demo ignores configuration files, SIGNALBOX_* variables and an installed service. It keeps its data in a temporary
 directory, which it removes when you press Ctrl-C.`,
 		Example: `  signalbox demo`,
-		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			for _, flag := range []string{"config", "data-dir", "server", "api-key", "api-key-file", "ca-file", "project"} {
 				if cmd.Flags().Changed(flag) {

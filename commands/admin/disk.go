@@ -68,7 +68,6 @@ func newDiskLimitCommand(opts *cli.Options) *cobra.Command {
 are deleted first, then other events and failed tasks. Open work, the audit log, messages and archive state always stay.
 It asks first if the database is already larger than the limit.`,
 		Example: "  signalbox disk limit auto\n  signalbox disk limit 20GiB --yes\n  signalbox disk limit off",
-		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c := opts.Client()
 			var effect shape.HistoryLimitEffect

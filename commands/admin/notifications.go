@@ -81,7 +81,6 @@ func newNotificationsShowCommand(opts *cli.Options) *cobra.Command {
 		Long:  "Show one notification, named by its id or a unique id prefix.",
 		Example: `  signalbox notifications show 4f1c
   signalbox notifications show 4f1c --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, id, err := ResolveNotification(cmd.Context(), opts, args[0])
 			if err != nil {
@@ -120,7 +119,6 @@ func newNotificationsRetryCommand(opts *cli.Options) *cobra.Command {
 		Long:  `Send a dead notification again, with a fresh set of attempts. It keeps its id, so a receiver can detect duplicates.`,
 		Example: `  signalbox notifications retry 4f1c
   signalbox notifications retry 4f1c --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, id, err := ResolveNotification(cmd.Context(), opts, args[0])
 			if err != nil {
@@ -143,7 +141,6 @@ func newNotificationsTestCommand(opts *cli.Options) *cobra.Command {
 It exits with 1 when the message was not accepted.`,
 		Example: `  signalbox notifications test ops
   signalbox notifications test ops --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, c, err := ResolveChannel(cmd.Context(), opts, args[0])
 			if err != nil {

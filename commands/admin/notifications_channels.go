@@ -103,7 +103,6 @@ A project's first channel gets everything that needs attention, in all projects 
     --from signalbox@example.com --to ops@example.com
   signalbox notifications channels create phone --kind service --url-file ntfy.url
   signalbox notifications channels create team --kind room --room plaza --mention build-bot`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if kind == "" {
 				return cli.Usagef("--kind: is required: %s", strings.Join(channelKinds, ", "))
@@ -180,7 +179,6 @@ warning, and a webhook without --secret-file gets a new signing secret. The CA s
 		Example: `  signalbox notifications channels update ops --name operations
   signalbox notifications channels update phone --url-file ntfy.url
   signalbox notifications channels update mail --password-file bot.password`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			body := shape.ChannelPatch{Name: optional.Of(name)}
 			if name == "" && !f.changed() {
@@ -218,7 +216,6 @@ func newChannelsSwitchCommand(opts *cli.Options, verb string, on bool) *cobra.Co
 		Short: short,
 		Example: fmt.Sprintf("  signalbox notifications channels %[1]s ops\n  signalbox notifications channels %[1]s ops --json",
 			verb),
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, c, err := ResolveChannel(cmd.Context(), opts, args[0])
 			if err != nil {
@@ -240,7 +237,6 @@ func newChannelsDeleteCommand(opts *cli.Options) *cobra.Command {
 		Use:     "delete CHANNEL",
 		Short:   "Delete a channel with its notifications and its default rule",
 		Example: "  signalbox notifications channels delete ops --yes",
-		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, c, err := ResolveChannel(cmd.Context(), opts, args[0])
 			if err != nil {

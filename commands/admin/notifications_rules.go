@@ -190,7 +190,6 @@ replaces default-alerts, which a project's first channel starts with, if it send
   signalbox notifications rules create mail-failures --trigger task_failed --pattern 'mail.*' --group 15m --channel ops
   signalbox notifications rules create agents --trigger agent_offline --channel ops --channel phone
   signalbox notifications rules create trouble --trigger system_trouble --channel phone`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if f.trigger == "" {
 				return cli.Usagef("--trigger: is required: %s", strings.Join(notificationTriggers, ", "))
@@ -232,7 +231,6 @@ func newRulesUpdateCommand(opts *cli.Options) *cobra.Command {
 		Example: `  signalbox notifications rules update mail-failures --group 1h
   signalbox notifications rules update default-alerts --exclude-project staging
   signalbox notifications rules update mail-failures --pattern '' --channel ops --channel phone`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, r, err := theRule(cmd.Context(), opts, args[0])
 			if err != nil {
@@ -273,7 +271,6 @@ func newRulesSwitchCommand(opts *cli.Options, verb string, on bool) *cobra.Comma
 		Use:     verb + " RULE",
 		Short:   short,
 		Example: fmt.Sprintf("  signalbox notifications rules %[1]s agents\n  signalbox notifications rules %[1]s agents --json", verb),
-		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, r, err := theRule(cmd.Context(), opts, args[0])
 			if err != nil {
@@ -290,7 +287,6 @@ func newRulesDeleteCommand(opts *cli.Options) *cobra.Command {
 		Use:     "delete RULE",
 		Short:   "Delete a rule; its notifications stay listed",
 		Example: "  signalbox notifications rules delete agents --yes",
-		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, r, err := theRule(cmd.Context(), opts, args[0])
 			if err != nil {

@@ -31,7 +31,6 @@ Exit code 0 means that it is stored. With --wait it means that the receiver has 
 failed, and 7 that it is still pending.`,
 		Example: `  signalbox notifications send ops "The nightly backup is done"
   df -h | signalbox notifications send ops - --subject "Disks of nas" --wait`,
-		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if timeout < time.Second || timeout > maxSendWait {
 				return cli.Usagef("--timeout: must be 1s to 2m")

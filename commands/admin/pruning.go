@@ -24,7 +24,6 @@ clock is over a week behind, schedules are paused too. Correct the clock, or con
 		Use:     "show",
 		Short:   "Show whether pruning is paused, and the settings to confirm",
 		Example: "  signalbox pruning show",
-		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			_, state, err := readPruning(cmd.Context(), opts)
 			if err != nil {
@@ -44,7 +43,6 @@ func newPruningResumeCommand(opts *cli.Options) *cobra.Command {
 		Long: `Show the running server's settings and ask for confirmation. If one is wrong, correct the configuration and restart the
 server first. History and backups that the settings do not keep are then permanently deleted.`,
 		Example: "  signalbox pruning resume\n  signalbox pruning resume --yes",
-		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c, state, err := readPruning(cmd.Context(), opts)
 			if err != nil {

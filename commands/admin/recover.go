@@ -56,7 +56,6 @@ unless you add --take-over.`,
   signalbox recover kit.age --as-of '2026-03-02 14:30'
   signalbox recover kit.age --from /mnt/backups
   signalbox recover kit.age --data-dir /srv/signalbox --yes < passphrase.txt`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if opts.NamesRemoteServer() {
 				return cli.Usagef("recover works on this machine only: leave out --server and SIGNALBOX_SERVER")

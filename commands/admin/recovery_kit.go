@@ -36,7 +36,6 @@ effect, and the credentials and key of the off-site backups. "signalbox recover"
 of stdin. Run it on the server's machine; from elsewhere, use the console's System page. The export is audited.`,
 		Example: `  signalbox recovery-kit save kit.age
   signalbox recovery-kit save - < passphrase.txt > kit.age`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			u, err := newUpkeep(opts, cmd)
 			if err != nil {
@@ -50,7 +49,6 @@ of stdin. Run it on the server's machine; from elsewhere, use the console's Syst
 		Use:     "show FILE",
 		Short:   "Check a kit's passphrase and list what it holds, without values",
 		Example: "  signalbox recovery-kit show kit.age",
-		Args:    cobra.ExactArgs(1),
 		RunE:    func(_ *cobra.Command, args []string) error { return showKit(opts, args[0]) },
 	})
 	return cmd

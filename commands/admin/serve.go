@@ -51,7 +51,6 @@ port on loopback. Later starts are rehearsals too, without the flag.`,
 		Example: `  signalbox serve
   signalbox serve --config /etc/signalbox/signalbox.toml
   signalbox serve --data-dir /var/lib/signalbox --listen 127.0.0.1:7800 --log-level debug`,
-		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			sources := opts.ConfigSources(&settings)
 			sources.Rehearsal = rehearse

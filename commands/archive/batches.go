@@ -43,7 +43,7 @@ each item, a few at a time for each daemon. A batch is named by its id or a uniq
 // batchCommand is a command about the batch of its first argument. flags are those of its example.
 func batchCommand(o *cli.Options, use, short, flags string,
 	run func(context.Context, *cli.Client, cli.Record[shape.Batch], []string) error) *cobra.Command {
-	cmd := &cobra.Command{Use: use, Short: short, Args: cobra.ExactArgs(1), ValidArgsFunction: completeEach(completeBatches(o)),
+	cmd := &cobra.Command{Use: use, Short: short, ValidArgsFunction: completeEach(completeBatches(o)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if args[0] == "" {
 				return cli.Usagef("BATCH: is empty")
@@ -183,7 +183,6 @@ func newBatchesQueueCommand(opts *cli.Options) *cobra.Command {
 		Use:     "queue",
 		Short:   "Show the limits of the daemons, and the started batches in their order",
 		Example: "  signalbox batches queue\n  signalbox batches queue --json",
-		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c := opts.Client()
 			return onQueue(cmd.Context(), opts, c, http.MethodGet, "/archive/queue", nil)
@@ -200,7 +199,7 @@ func newBatchesPauseCommand(opts *cli.Options, paused bool) *cobra.Command {
 		return changeBatch(ctx, opts, c, b, verb, shape.NoFields{})
 	})
 	ofBatch := cmd.RunE
-	cmd.Args, cmd.Example = cobra.MaximumNArgs(1), cmd.Example+"\n  signalbox batches "+verb+" --all"
+	cmd.Example += "\n  signalbox batches " + verb + " --all"
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if all == (len(args) == 1) {
 			return cli.Usagef("name a batch, or pass --all")
@@ -245,7 +244,7 @@ func newBatchesOrderCommand(opts *cli.Options) *cobra.Command {
 			}
 			return changeBatch(ctx, opts, c, b, "move", body)
 		})
-	cmd.Args, cmd.Example = cobra.MinimumNArgs(1), cmd.Example+"\n  signalbox batches order 5f1c09aa 17 12 --first"
+	cmd.Example += "\n  signalbox batches order 5f1c09aa 17 12 --first"
 	cmd.Flags().BoolVar(&first, "first", false, "before all others")
 	cmd.Flags().BoolVar(&last, "last", false, "after all others")
 	cmd.Flags().StringVar(&before, "before", "", "before this batch")
@@ -275,7 +274,6 @@ func newBatchesCancelCommand(opts *cli.Options) *cobra.Command {
 			}
 			return changeBatch(ctx, opts, c, b, "cancel", body)
 		})
-	cmd.Args = cobra.MinimumNArgs(1)
 	confirm.Add(cmd)
 	return cmd
 }
@@ -287,7 +285,6 @@ func newBatchesLimitCommand(opts *cli.Options) *cobra.Command {
 		Long: `Set how many jobs a daemon may run before the queue waits: 0 to 32, initially 2. Jobs started individually count,
 but are never held back. With 0 the queue starts nothing that needs this daemon.`,
 		Example:           "  signalbox batches limit attic 1\n  signalbox batches limit nas 4 --json",
-		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: completeEach(completeDaemons(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			jobs, err := strconv.Atoi(args[1])

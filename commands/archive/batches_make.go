@@ -77,7 +77,6 @@ Each resource is checked as for a single job, and one preview summarizes space a
 confirm, or with --yes. Resources with conflicts are left out. A resource must match all selection flags, and any one value of
 a repeated flag.`,
 		Example:           fmt.Sprintf("  signalbox batches %[1]s %[2]s --dry-run\n  signalbox batches %[1]s %[2]s --yes --watch --json", operation, kind.example),
-		Args:              cobra.RangeArgs(words-strings.Count(kind.use, "["), words),
 		ValidArgsFunction: completeEach(slices.Repeat([]cobra.CompletionFunc{completeDaemons(opts)}, words)...),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("names-file") {

@@ -85,7 +85,6 @@ a new one. A missing inventory is requested automatically.`,
 		Example: `  signalbox copies list --unsafe
   signalbox copies list holiday --rescan --json
   signalbox copies list --daemon attic --max-age 30d --check`,
-		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := f.CheckLimit(); err != nil {
 				return err

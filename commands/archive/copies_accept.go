@@ -23,7 +23,6 @@ func newCopiesAcceptCommand(opts *cli.Options) *cobra.Command {
 sizes and modification times. No file is changed, but the alert ends, and the next refresh replaces these files in the other copies.`,
 		Example: `  signalbox copies accept music
   signalbox copies accept music --daemon box --yes --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completeEach(completeContent(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()

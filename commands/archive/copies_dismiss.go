@@ -24,7 +24,6 @@ func newCopiesDismissCommand(opts *cli.Options) *cobra.Command {
 without another copy leaves the list, and is listed again if it comes back.`,
 		Example: `  signalbox copies dismiss holiday
   signalbox copies dismiss --all --yes --json`,
-		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: completeEach(completeContent(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if all == (len(args) == 1) {

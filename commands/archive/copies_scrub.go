@@ -34,7 +34,6 @@ periodically from then on. --all rescans the daemons and scrubs everything.`,
 		Example: `  signalbox copies scrub holiday --watch
   signalbox copies scrub holiday --daemon attic --json
   signalbox copies scrub --all --daemon attic --in-hours`,
-		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: completeEach(completeContent(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
@@ -249,7 +248,6 @@ against the recorded digests first. The corrupt files move to the trash and stay
 is verified afterwards.` + confirmLong,
 		Example: `  signalbox copies repair holiday
   signalbox copies repair holiday --daemon attic --from nas --yes --watch --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completeEach(completeContent(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return plan(cmd.Context(), opts, p, false, func(ctx context.Context, c *cli.Client) (*jobRequest, error) {

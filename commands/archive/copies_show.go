@@ -25,7 +25,6 @@ func newCopiesShowCommand(opts *cli.Options) *cobra.Command {
 		Short: "Show the copies of one piece of content, what they share, and the files that scrubs found changed",
 		Example: `  signalbox copies show holiday
   signalbox copies show tree:4685f626aff9 --check --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completeEach(completeContent(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			query, err := view.query()

@@ -58,7 +58,6 @@ func newDaemonsShowCommand(opts *cli.Options) *cobra.Command {
 		Short: "Show a daemon's capabilities, storage, inventory age and open alerts",
 		Example: `  signalbox daemons show nas
   signalbox daemons show 5d0c --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completeEach(completeDaemons(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, daemon, err := Find(cmd.Context(), opts, KindDaemon, args[0])
@@ -153,7 +152,6 @@ func newDaemonsForgetCommand(opts *cli.Options) *cobra.Command {
 The daemon is refused from then on. Since it still has the token, every new daemon then needs "daemons invite" or "daemons admit".`,
 		Example: `  signalbox daemons forget old-nas --yes
   signalbox daemons forget 5d0c --yes --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completeEach(completeDaemons(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, daemon, err := Find(cmd.Context(), opts, KindDaemon, args[0])
@@ -222,7 +220,6 @@ func newDaemonsAlertsCommand(opts *cli.Options) *cobra.Command {
 		Short: "Dismiss alerts; each is raised again if its cause recurs",
 		Example: `  signalbox daemons alerts dismiss 12
   signalbox daemons alerts dismiss 12 13 --json`,
-		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			for _, number := range args {
 				if _, err := strconv.ParseUint(number, 10, 63); err != nil {

@@ -23,7 +23,6 @@ A link works once within 15 minutes, and hands over the token that all daemons s
 earlier one. With the built-in CA, the link pins that CA, so no certificate has to be copied.`,
 		Example: `  signalbox daemons invite nas box
   signalbox daemons invite box --address nas.example.org:7700 --json`,
-		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			c := opts.Client()
@@ -61,7 +60,6 @@ func newDaemonsAdmitCommand(opts *cli.Options) *cobra.Command {
 forgotten or has lost its database. Take the id from client_id in that daemon's configuration. A daemon that joins with a link
 does not need this.`,
 		Example: `  signalbox daemons admit 5d0c7a52-3f1e-4b8a-9c64-0e2d1f7b8a93`,
-		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id, err := uuid.Parse(args[0])
 			if err != nil {

@@ -70,7 +70,6 @@ func newInventoryResourcesCommand(opts *cli.Options) *cobra.Command {
 		Example: `  signalbox inventory resources nas
   signalbox inventory resources nas ubuntu --rescan
   signalbox inventory resources nas --absent --json`,
-		Args:              cobra.RangeArgs(1, 2),
 		ValidArgsFunction: completeEach(completeDaemons(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := f.CheckLimit(); err != nil {
@@ -232,7 +231,6 @@ func newInventoryStorageCommand(opts *cli.Options) *cobra.Command {
 		Short: "List the directories that a daemon works in, with their free space",
 		Example: `  signalbox inventory storage nas
   signalbox inventory storage nas --rescan --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completeEach(completeDaemons(opts)),
 		RunE: cli.RunList(opts, cli.Listing[shape.Storage]{
 			Fetch: func(cmd *cobra.Command, args []string) (*cli.Page[shape.Storage], error) {

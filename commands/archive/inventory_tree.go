@@ -30,7 +30,6 @@ The number before a file is its index, which --indices of jobs takes. Unusual en
 are not plain text, links that point outside, and what cannot be transferred, such as sockets and unreadable files.`,
 		Example: `  signalbox inventory tree nas ubuntu-24.04
   signalbox inventory tree nas ubuntu-24.04 --rescan --json`,
-		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: completeEach(completeResources(opts), completeResources(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if limit < 1 {

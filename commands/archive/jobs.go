@@ -96,7 +96,6 @@ func newJobsShowCommand(opts *cli.Options) *cobra.Command {
 		Short: "Show a job with its history: commands, acknowledgements, events, evidence, decisions",
 		Example: `  signalbox jobs show 0193a2b4c5d6
   signalbox jobs show 0193a2b4c5d6 --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completeJobs(opts, shape.JobsQuery{}),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if limit < 1 {
@@ -200,7 +199,6 @@ func newJobsExplainCommand(opts *cli.Options) *cobra.Command {
 		Long:  `Explain what a job is waiting for, why, and what to do, and list every attempt to deliver its commands.`,
 		Example: `  signalbox jobs explain 0193a2b4c5d6
   signalbox jobs explain 0193a2b4c5d6 --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completeJobs(opts, shape.JobsQuery{Open: true}),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, id, err := Find(cmd.Context(), opts, KindJob, args[0])
@@ -255,7 +253,6 @@ A move can be cancelled until its source is purged. If the copy is committed by 
 or restored from the trash. Any other job that is committed cannot be cancelled; jobs restore undoes an eviction.`,
 		Example: `  signalbox jobs cancel 0193a2b4c5d6 --reason 'wrong target' --yes
   signalbox jobs cancel 0193a2b4c5d6 --yes --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completeJobs(opts, shape.JobsQuery{Open: true}),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, j, err := FindJob(cmd.Context(), opts, args[0])
@@ -286,7 +283,6 @@ never acknowledged. A job that waits for free space, for a torrent client, or fo
 job that has failed is not retried: start a new one.`,
 		Example: `  signalbox jobs retry 0193a2b4c5d6
   signalbox jobs retry 0193a2b4c5d6 --attempts 10 --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completeJobs(opts, shape.JobsQuery{State: "waiting"}),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if attempts < 0 || attempts > 100 {
@@ -332,7 +328,6 @@ commit. Nothing is cleaned up before you decide. Read jobs show and jobs explain
 For an eviction there is a fourth option: jobs restore puts the content back from the trash.`,
 		Example: `  signalbox jobs resolve 0193a2b4c5d6 --resume --reason 'database of nas was restored' --yes
   signalbox jobs resolve 0193a2b4c5d6 --abandon --reason 'disk lost' --yes --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completeJobs(opts, shape.JobsQuery{State: "manual"}),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			decision := ""

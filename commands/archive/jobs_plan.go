@@ -147,7 +147,6 @@ The copy goes to the top of the target's root, unless you give --dir or --keep-d
   signalbox jobs transfer nas ubuntu-24.04 attic --files '*.iso' --dir linux --yes --watch
   signalbox jobs transfer nas 'holiday 2019' attic --root archive --evict-after --retention 30d --yes --json`,
 		SuggestFor:        []string{"copy", "move"},
-		Args:              cobra.ExactArgs(3),
 		ValidArgsFunction: completeEach(completeResources(opts), completeResources(opts), completeDaemons(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return plan(cmd.Context(), opts, p, preview, func(ctx context.Context, c *cli.Client) (*jobRequest, error) {
@@ -178,7 +177,6 @@ func newJobsAdoptCommand(opts *cli.Options, preview bool) *cobra.Command {
 read and verified, and then committed, so that another copy may be evicted.` + confirmLong,
 		Example: `  signalbox jobs adopt attic ubuntu-24.04
   signalbox jobs adopt attic ubuntu-24.04 --verify strict --yes --watch --json`,
-		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: completeEach(completeResources(opts), completeResources(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return plan(cmd.Context(), opts, p, preview, func(ctx context.Context, c *cli.Client) (*jobRequest, error) {
@@ -213,7 +211,6 @@ was adopted elsewhere name all three: SOURCE RESOURCE --job JOB.` + confirmLong,
 		Example: `  signalbox jobs evict 0193a2b4c5d6
   signalbox jobs evict nas ubuntu-24.04 --yes --watch
   signalbox jobs evict nas ubuntu-24.04 --job 0193a2b4c5d6 --retention 720h --yes --json`,
-		Args:              cobra.RangeArgs(1, 2),
 		ValidArgsFunction: completeEach(completeResources(opts), completeResources(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return plan(cmd.Context(), opts, p, preview, func(ctx context.Context, c *cli.Client) (*jobRequest, error) {

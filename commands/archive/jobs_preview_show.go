@@ -18,7 +18,6 @@ func newJobsPreviewShowCommand(opts *cli.Options) *cobra.Command {
 the job has started. Use the full id, which jobs preview and jobs show print. Unused previews are kept for 30 days.`,
 		Example: `  signalbox jobs preview show 8e3de780-fab3-41f0-ace4-82794e6d850b
   signalbox jobs preview show 8e3de780-fab3-41f0-ace4-82794e6d850b --limit 500 --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := f.CheckLimit(); err != nil {
 				return err

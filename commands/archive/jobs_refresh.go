@@ -22,7 +22,6 @@ to the target's trash, where signalbox versions finds it; jobs restore undoes th
 made the copy. Torrents cannot be refreshed.` + confirmLong,
 		Example: `  signalbox jobs refresh nas holiday attic
   signalbox jobs refresh nas holiday attic --dir photos --yes --watch --json`,
-		Args:              cobra.ExactArgs(3),
 		ValidArgsFunction: completeEach(completeResources(opts), completeResources(opts), completeDaemons(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return plan(cmd.Context(), opts, p, preview, func(ctx context.Context, c *cli.Client) (*jobRequest, error) {

@@ -37,7 +37,6 @@ target's trash, and only the target changes. Name the refresh by its job, or the
 For the ID that versions restore has printed, it puts back the files that were replaced.`,
 		Example: `  signalbox jobs restore nas shows --watch
   signalbox jobs restore 0193a2b4c5d6 --reason 'the disk of attic failed' --yes --json`,
-		Args:              cobra.RangeArgs(1, 2),
 		ValidArgsFunction: completeJobs(opts, shape.JobsQuery{Open: true, Operation: "evict"}),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()

@@ -36,7 +36,6 @@ The exit code shows the outcome: 0 completed, 1 failed or cancelled, 5 held for 
 normal end, too: exit code 0, and the job continues.`,
 		Example: `  signalbox jobs watch 0193a2b4c5d6
   signalbox jobs watch 0193a2b4c5d6 --cursor 0 --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completeJobs(opts, shape.JobsQuery{Open: true}),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, id, err := Find(cmd.Context(), opts, KindJob, args[0])

@@ -57,7 +57,6 @@ with it. It needs no server and changes nothing. Names that the manifest does no
 is 0 when all is right, and 1 when anything is not.`,
 		Example: `  signalbox manifest verify /srv/incoming/jobs/0193a2b4-c5d6-7000-8000-000000000001.1
   signalbox manifest verify . --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return verifyManifest(cmd.Context(), opts, args[0])
 		},

@@ -77,7 +77,6 @@ daemon has only one, it need not be named. The route is created either way; the 
   signalbox routes create box-to-nas --from box --to nas --kind direct --bandwidth 20MB --hours 22:00-06:00
   signalbox routes create box-to-nas --from box --to nas --ssh me@box.example.org --ssh-host-key box-host.pub
   signalbox routes create nas-to-attic --from nas --to attic --source-root outbox --target-root incoming --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if from == "" || to == "" {
 				return cli.Usagef("--from and --to: name the source and target daemons")
@@ -185,7 +184,6 @@ func newRoutesShowCommand(opts *cli.Options) *cobra.Command {
 		Short: "Show one route: both sides, what they reported, and what keeps it from being ready",
 		Example: `  signalbox routes show nas-to-attic
   signalbox routes show 5d0c --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completeEach(completeRoutes(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, id, err := Find(cmd.Context(), opts, KindRoute, args[0])
@@ -250,7 +248,6 @@ func newRoutesTestCommand(opts *cli.Options) *cobra.Command {
 1 when it is not, and 7 when there is no result yet.`,
 		Example: `  signalbox routes test nas-to-attic
   signalbox routes test nas-to-attic --wait 2m --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completeEach(completeRoutes(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, id, err := Find(cmd.Context(), opts, KindRoute, args[0])
@@ -284,7 +281,6 @@ func newRoutesRemoveCommand(opts *cli.Options) *cobra.Command {
 it; no content is touched.`,
 		Example: `  signalbox routes remove nas-to-attic --yes
   signalbox routes remove 5d0c --yes --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completeEach(completeRoutes(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, id, err := Find(cmd.Context(), opts, KindRoute, args[0])

@@ -52,7 +52,6 @@ func newRoutesSetCommand(opts *cli.Options) *cobra.Command {
 		Long:  `Change the bandwidth or the hours of a route. Running transfers adjust once both daemons are online, without losing progress.`,
 		Example: `  signalbox routes set nas-to-attic --bandwidth 5MB --hours 22:00-06:00
   signalbox routes set nas-to-attic --bandwidth none --hours always --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completeEach(completeRoutes(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			body, err := limits.body(cmd)

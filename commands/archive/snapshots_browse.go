@@ -47,7 +47,6 @@ func newSnapshotsListCommand(opts *cli.Options) *cobra.Command {
 		Long:  "List the snapshots of a backup, the newest first, with what each has changed at PATH. As --as-of, a TIME selects exactly its snapshot.",
 		Example: `  signalbox snapshots list ~/Documents
   signalbox snapshots list /mnt/backup/desk/Documents --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var q shape.SnapshotsQuery
 			page, err := browse(cmd.Context(), b, args[0], "", &q, shape.BackupPlace.Snapshots,
@@ -70,7 +69,6 @@ func newSnapshotsLsCommand(opts *cli.Options) *cobra.Command {
 		Long:  "List a directory as a snapshot has it, with its evicted files. Without --as-of it is the last snapshot that has PATH.",
 		Example: `  signalbox snapshots ls ~/Documents/taxes --as-of yesterday
   signalbox snapshots ls /mnt/backup/desk/Documents --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			var q shape.SnapshotFilesQuery
 			if q.AsOf, err = ParseAsOf(asOf, opts.Now()); err != nil {
@@ -91,7 +89,6 @@ func newSnapshotsDiffCommand(opts *cli.Options) *cobra.Command {
 		Long:  "Show what the newest snapshot, or that of --as-of, has added, changed, removed and renamed at PATH since the one before it.",
 		Example: `  signalbox snapshots diff ~/Documents --since 7d
   signalbox snapshots diff /mnt/backup/desk/Documents --as-of '2026-06-01 14:30:05' --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			var q shape.SnapshotChangesQuery
 			if q.AsOf, err = ParseAsOf(asOf, opts.Now()); err != nil {
@@ -117,7 +114,6 @@ func newSnapshotsSearchCommand(opts *cli.Options) *cobra.Command {
 path. Each path is listed once, in its last version.`,
 		Example: `  signalbox snapshots search ~/Documents invoice 2025
   signalbox snapshots search /mnt/backup/desk/Documents .pdf --json`,
-		Args: cobra.MinimumNArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			q := shape.SnapshotSearchQuery{Q: strings.TrimSpace(strings.Join(args[1:], " "))}
 			if q.Q == "" {
@@ -136,7 +132,6 @@ func newSnapshotsVersionsCommand(opts *cli.Options) *cobra.Command {
 		Long:  "List all versions of a file, or of the files in a directory. Pass an AS OF to snapshots extract or versions restore.",
 		Example: `  signalbox snapshots versions ~/Documents/cv.txt
   signalbox snapshots versions /mnt/backup/desk/Documents/cv.txt --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var q shape.SnapshotVersionsQuery
 			return b.files(cmd.Context(), args[0], "/versions", &q, showHistory("version", "versions"))

@@ -44,7 +44,6 @@ and those of evictions stay, and nothing expires while a large change waits for 
 		Example: `  signalbox snapshots prune ~/Documents --dry-run
   signalbox snapshots prune /mnt/backup/desk/Documents --keep-versions thin
   signalbox snapshots prune ~/Documents --keep-versions 30d --keep-deleted 90d --yes --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if cmd.Flags().Changed("keep-versions") || cmd.Flags().Changed("keep-deleted") {
 				if p.request.Keep, err = parsePruneRule(versions, deleted); err != nil {

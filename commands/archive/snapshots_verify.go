@@ -31,7 +31,6 @@ func newSnapshotsVerifyCommand(opts *cli.Options) *cobra.Command {
 Through the server this is a scrub at each destination, which also repairs what it can. A copy on this machine is only read.`,
 		Example: `  signalbox snapshots verify /mnt/backup/desk/Documents
   signalbox snapshots verify ~/Documents --from nas --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			b, whole, err := openWholeBackup(cmd.Context(), opts, args[0], from)
 			if err != nil {

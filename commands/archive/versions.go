@@ -38,7 +38,6 @@ func newVersionsListCommand(opts *cli.Options) *cobra.Command {
 The latest backup of a file that still exists is not listed.` + pathHelp,
 		Example: `  signalbox versions list photos
   signalbox versions list photos/2026/a.jpg --daemon attic --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := f.CheckLimit(); err != nil {
 				return err

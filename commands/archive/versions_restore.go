@@ -40,7 +40,6 @@ A preview is shown first. The restore starts after you confirm, or with --yes.`,
   signalbox versions restore photos/2026 --as-of 2026-06-01 --beside
   signalbox versions restore ~/Documents --watch
   signalbox versions restore nas: --to desk --yes --watch --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if body.AsOf, err = ParseAsOf(asOf, opts.Now()); err != nil {
 				return err

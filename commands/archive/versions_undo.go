@@ -15,7 +15,6 @@ func newVersionsUndoCommand(opts *cli.Options) *cobra.Command {
 		Use:     "undo ID",
 		Short:   "Put back the files that a restore has replaced or removed",
 		Example: "  signalbox versions undo 0193a2b4c5d6\n  signalbox versions undo 0193a2b4c5d6 --yes --json",
-		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if args[0] == "" {
 				return cli.Usagef("ID: is empty")

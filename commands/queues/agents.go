@@ -75,7 +75,6 @@ func newAgentsShowCommand(opts *cli.Options) *cobra.Command {
 		Short: "Show one agent with its live sessions",
 		Example: `  signalbox agents show web-1
   signalbox agents show 3f1c --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cli.FirstArg(completeAgents(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s := opts.Scope(cmd.Context())
@@ -147,7 +146,6 @@ After the master secret is rotated, an agent's token still works but its old sig
 the new one and restart it. All agents of a project share the secret. This command is recorded in the audit log.`,
 		Example: `  signalbox agents secret web-1
   signalbox agents secret web-1 --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cli.FirstArg(completeAgents(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s := opts.Scope(cmd.Context())
@@ -172,7 +170,6 @@ func newAgentsRevokeCommand(opts *cli.Options) *cobra.Command {
 		Short: "Permanently revoke an agent's token and close its connections",
 		Example: `  signalbox agents revoke web-1 --yes
   signalbox agents revoke 3f1c --yes --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cli.FirstArg(completeAgents(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s := opts.Scope(cmd.Context())

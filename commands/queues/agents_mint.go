@@ -33,7 +33,6 @@ With --if-missing the command can run at every start: it succeeds and changes no
   signalbox agents create web-1 --brain-url https://signalbox.example.com --format env --out web-1.env
   signalbox agents create web-1 --if-missing --out /agent/web-1.env --group-readable
   signalbox agents create web-1 --json`,
-		Args: cobra.ExactArgs(1),
 		PreRunE: func(*cobra.Command, []string) error {
 			if to.brainURL != "" {
 				if _, err := cli.ParseServer(to.brainURL); err != nil {

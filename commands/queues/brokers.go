@@ -225,7 +225,6 @@ func newBrokersShowCommand(opts *cli.Options) *cobra.Command {
 		Aliases: []string{"list"},
 		Short:   "Show the project's brokers, and outages that agents report",
 		Example: "  signalbox brokers show\n  signalbox brokers show --json",
-		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			s := opts.Scope(cmd.Context())
 			var all shape.Brokers
@@ -259,7 +258,6 @@ func newBrokersRemoveCommand(opts *cli.Options) *cobra.Command {
 		Use:     "remove [ENGINE|ID]",
 		Short:   "Stop reading a broker, and delete its URL",
 		Example: "  signalbox brokers remove\n  signalbox brokers remove rq --yes",
-		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s := opts.Scope(cmd.Context())
 			var all struct{ Items []cli.Record[shape.Broker] }

@@ -125,7 +125,6 @@ func newBulkRetriesListCommand(opts *cli.Options) *cobra.Command {
 		Short: "List bulk retries, newest first",
 		Example: `  signalbox bulk-retries list --open
   signalbox bulk-retries list --limit 10 --json`,
-		Args: cobra.NoArgs,
 		RunE: cli.RunList(opts, cli.Listing[shape.BulkRetry]{
 			Filters: &f,
 			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.BulkRetry], error) {
@@ -182,7 +181,6 @@ A task that timed out or is unconfirmed was sent and may have run: check before 
 		Example: `  signalbox bulk-retries show 7d2a
   signalbox bulk-retries show 7d2a --outcome failed_again
   signalbox bulk-retries show 7d2a --tasks --state timeout --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := f.CheckLimit(); err != nil {
 				return err
@@ -233,7 +231,6 @@ retried, 1 if some were not or are unconfirmed, 7 if it timed out. It finishes o
 what has become of them. Ctrl-C stops watching; the bulk retry continues.`,
 		Example: `  signalbox bulk-retries watch 7d2a
   signalbox bulk-retries watch 7d2a --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, id, err := ResolveBulkRetry(opts, cmd, args[0])
 			if err != nil {
@@ -338,7 +335,6 @@ func newBulkRetriesPauseCommand(opts *cli.Options) *cobra.Command {
 		Long: `Pause a bulk retry: no more retries are sent, and it does not time out. Retries that were already sent continue and are
 still counted. Exit code 5 if it has finished.`,
 		Example: `  signalbox bulk-retries pause 7d2a`,
-		Args:    cobra.ExactArgs(1),
 		RunE:    func(cmd *cobra.Command, args []string) error { return steerBulkRetry(opts, cmd, args) },
 	}
 }
@@ -348,7 +344,6 @@ func newBulkRetriesResumeCommand(opts *cli.Options) *cobra.Command {
 		Use:     "resume BULK_RETRY",
 		Short:   "Resume a paused bulk retry",
 		Example: `  signalbox bulk-retries resume 7d2a`,
-		Args:    cobra.ExactArgs(1),
 		RunE:    func(cmd *cobra.Command, args []string) error { return steerBulkRetry(opts, cmd, args) },
 	}
 }
@@ -374,7 +369,6 @@ func newBulkRetriesCancelCommand(opts *cli.Options) *cobra.Command {
 		Long: `Cancel a bulk retry: waiting tasks and undelivered commands are cancelled. Retries that were already sent continue and
 are still counted. Exit code 5 if it has finished.`,
 		Example: `  signalbox bulk-retries cancel 7d2a --yes`,
-		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, id, err := ResolveBulkRetry(opts, cmd, args[0])
 			if err != nil {

@@ -122,7 +122,6 @@ when some were not, 7 when it timed out.`,
   signalbox bulk-retries start --engine celery --queue mail --wait
   signalbox bulk-retries start --failed-again-in 7d2a
   signalbox bulk-retries start --task-id 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --agent web-1 --yes`,
-		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			chosen, err := filter.body(opts.Now())
 			if err != nil {

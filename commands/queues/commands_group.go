@@ -103,7 +103,6 @@ func newCommandsShowCommand(opts *cli.Options, addHint errorHinter) *cobra.Comma
 		Short: "Show one command with its payload and result",
 		Example: `  signalbox commands show 7d2a
   signalbox commands show 7d2a91c4-0b0e-4b7e-9c58-5a1d0d1b7f10 --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, id, err := ResolveCommand(opts, cmd, args[0])
 			if err != nil {
@@ -189,7 +188,6 @@ func newCommandsCancelCommand(opts *cli.Options) *cobra.Command {
 		Long: `Cancel a command that is pending or dispatched. A dispatched command may already be running: cancelling it only
 updates the record, and a later result is ignored. Exit code 5 when it is already finished.`,
 		Example: `  signalbox commands cancel 7d2a --yes`,
-		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, id, err := ResolveCommand(opts, cmd, args[0])
 			if err != nil {

@@ -22,7 +22,6 @@ func newCommandsWatchCommand(opts *cli.Options) *cobra.Command {
 		Example: `  signalbox commands watch 7d2a
   signalbox commands watch --agent web-1 --json
   signalbox commands watch --cursor 0 --follow=false --state failed --json`,
-		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, filter, err := commandQuery(opts, cmd, &f)
 			if err != nil {

@@ -36,7 +36,6 @@ capability, then one that reports none, such as a long-poll agent. Exit code 5 i
 each; 7 if there is no response within 15 seconds; 1 if the agent failed.`,
 		Example: `  signalbox dead-letters list --engine rq
   signalbox dead-letters list --engine celery --queue mail --limit 20 --json`,
-		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if limit < 1 || limit > 200 {
 				return cli.Usagef("--limit: must be between 1 and 200, got %d", limit)
@@ -96,7 +95,6 @@ func newDeadLettersRequeueCommand(opts *cli.Options) *cobra.Command {
 		Long:  "Put dead letters back on their queues." + taskBatchLong,
 		Example: `  signalbox dead-letters requeue rq 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 77ab0c5e-6b1d-4f0a-8a3e-1c2d3e4f5a6b --wait
   signalbox dead-letters requeue rq:3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --agent web-1 --json`,
-		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if _, isID := cli.FullID(args[0]); b.engine == "" && !isID && engineName.MatchString(args[0]) {
 				b.engine, args = args[0], args[1:]

@@ -110,7 +110,6 @@ func newFailuresShowCommand(opts *cli.Options) *cobra.Command {
 		Short: "Show a group with its newest failures",
 		Example: `  signalbox failures show 5d1a
   signalbox failures show 5d1a --latest 200 --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if latest < 0 || latest > 500 {
 				return cli.Usagef("--latest: must be between 0 and 500, got %d", latest)
@@ -191,7 +190,6 @@ func newFailuresStateCommand(opts *cli.Options, verb, short, long string) *cobra
 		Short:   short,
 		Long:    long,
 		Example: "  signalbox failures " + verb + " 5d1a\n  signalbox failures " + verb + " 5d1a --json",
-		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, id, err := resolveFailure(cmd.Context(), opts, args[0])
 			if err != nil {

@@ -99,7 +99,6 @@ func newFiresShowCommand(opts *cli.Options) *cobra.Command {
 		Short: "Show a scheduled run",
 		Example: `  signalbox fires show 7d2a
   signalbox fires show 7d2a --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, id, err := resolveFire(cmd.Context(), opts, args[0])
 			if err != nil {
@@ -131,7 +130,6 @@ func newFiresExplainCommand(opts *cli.Options) *cobra.Command {
 can or cannot, what happens next and when. If it was sent to an agent, its command is explained too.`,
 		Example: `  signalbox fires explain 7d2a
   signalbox fires explain 7d2a --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, id, err := resolveFire(cmd.Context(), opts, args[0])
 			if err != nil {
@@ -186,7 +184,6 @@ func newSchedulesExplainCommand(opts *cli.Options) *cobra.Command {
 what its buffered runs are waiting for.`,
 		Example: `  signalbox schedules explain nightly-report
   signalbox schedules explain 3f1c --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s := opts.Scope(cmd.Context())
 			id, err := s.Resolve(cmd.Context(), "schedule", args[0])

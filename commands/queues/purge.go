@@ -33,7 +33,6 @@ In scripts, use --yes with --depth N or --force. Needs the admin role.
 The exit code is 0 when the queue was purged, 1 when the purge was refused or failed, 7 without a response within --timeout.`,
 		Example: `  signalbox queues purge mail
   signalbox queues purge mail --engine celery --agent web-1 --depth 120 --yes`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if depth < 0 {
 				return cli.Usagef("--depth: must not be negative, got %d", depth)

@@ -83,7 +83,6 @@ func newAutomationShowCommand(opts *cli.Options) *cobra.Command {
 		Use:     "show RULE",
 		Short:   "Show an automation rule, its budget and its circuit breaker",
 		Example: "  signalbox rules show smtp\n  signalbox rules show smtp --json",
-		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			_, found, err := FindRule(cmd.Context(), opts, args[0])
 			if err != nil {
@@ -114,7 +113,6 @@ func newAutomationRunsCommand(opts *cli.Options) *cobra.Command {
 		Use:     "runs [RULE]",
 		Short:   "List what automation rules did and why, newest first",
 		Example: "  signalbox rules runs\n  signalbox rules runs smtp --state failed --json",
-		Args:    cobra.MaximumNArgs(1),
 		RunE: cli.RunList(opts, cli.Listing[shape.RuleRun]{
 			Filters: &f,
 			Fetch: func(cmd *cobra.Command, args []string) (*cli.Page[shape.RuleRun], error) {
@@ -148,7 +146,6 @@ func newAutomationSwitchCommand(opts *cli.Options, verb, short, did string, chan
 		Use:     verb + " RULE",
 		Short:   short,
 		Example: fmt.Sprintf("  signalbox rules %[1]s smtp\n  signalbox rules %[1]s smtp --json", verb),
-		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, r, err := FindRule(cmd.Context(), opts, args[0])
 			switch {
@@ -168,7 +165,6 @@ func newAutomationDeleteCommand(opts *cli.Options) *cobra.Command {
 		Use:     "delete RULE",
 		Short:   "Delete an automation rule; its runs stay listed",
 		Example: "  signalbox rules delete smtp --yes",
-		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, r, err := FindRule(cmd.Context(), opts, args[0])
 			if err != nil {

@@ -74,7 +74,6 @@ func newAutomationImportCommand(opts *cli.Options) *cobra.Command {
 		Long: `Import automation rules from a TOML or JSON file, all or nothing; - is stdin. Rules are matched by name, and a field
 that the file leaves out gets its default. Doing it again changes nothing. ` + "`rules export`" + ` writes such a file.`,
 		Example: "  signalbox rules import rules.toml --dry-run\n  signalbox rules import rules.toml --prune --yes",
-		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			rules, err := readRules(opts, args[0])
 			if err != nil {

@@ -97,7 +97,6 @@ The action notify is stored and exported as tell; both are accepted.`,
 		Example: `  signalbox rules create smtp --trigger task_failed --task 'mail.*' --exception 'SMTP*' --action retry --times 3 --backoff 30s
   signalbox rules create backlog --trigger queue_deep --queue mail --depth 1000 --for 5m --action grow_pool --ceiling 16 --dry-run
   signalbox rules create away --trigger agent_offline --for 15m --action notify --channel ops`,
-		Args: cobra.ExactArgs(1),
 	}
 	flags := addDefinitionFlags(cmd, "name")
 	cmd.Flags().BoolVar(&dry, "dry-run", false, "only show what it would have done in the last week")
@@ -121,7 +120,6 @@ func newAutomationUpdateCommand(opts *cli.Options) *cobra.Command {
 		Short:   "Update an automation rule",
 		Long:    "Update an automation rule; '' removes a condition. From then on it acts with your permissions.",
 		Example: "  signalbox rules update smtp --times 5 --budget-per-hour 200\n  signalbox rules update smtp --exception ''",
-		Args:    cobra.ExactArgs(1),
 	}
 	flags := addDefinitionFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -144,7 +142,6 @@ func newAutomationDryRunCommand(opts *cli.Options) *cobra.Command {
 		Short:   "Show what an automation rule would have done in the last week",
 		Long:    "Show what an automation rule would have done in the last week. For a new rule, use `rules create --dry-run`.",
 		Example: "  signalbox rules dry-run smtp\n  signalbox rules dry-run smtp --json",
-		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, r, err := FindRule(cmd.Context(), opts, args[0])
 			if err != nil {

@@ -124,7 +124,6 @@ func newSchedulesShowCommand(opts *cli.Options) *cobra.Command {
 		Short: "Show a schedule, its unfinished runs and its missed slots",
 		Example: `  signalbox schedules show nightly
   signalbox schedules show 5d1a --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, id, err := resolveSchedule(opts, cmd, args[0])
 			if err != nil {
@@ -244,7 +243,6 @@ func newSchedulesEnableCommand(opts *cli.Options, enable bool) *cobra.Command {
 		Use:     verb + " SCHEDULE",
 		Short:   short,
 		Example: "  signalbox schedules " + verb + " nightly",
-		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, id, err := resolveSchedule(opts, cmd, args[0])
 			if err != nil {
@@ -284,7 +282,6 @@ func newSchedulesTriggerCommand(opts *cli.Options) *cobra.Command {
 		Short: "Run a schedule now, in addition to its scheduled runs",
 		Example: `  signalbox schedules trigger nightly
   signalbox schedules trigger nightly --fire-id 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, id, err := resolveSchedule(opts, cmd, args[0])
 			if err != nil {
@@ -325,7 +322,6 @@ func newSchedulesDeleteCommand(opts *cli.Options) *cobra.Command {
 		Long: `Delete a schedule and its run history. A schedule of another scheduler is deleted there too, through an online agent
 that lists the scheduler; --forget removes only the record here. A run that was sent to an agent already may still run.`,
 		Example: `  signalbox schedules delete nightly --yes`,
-		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, id, err := resolveSchedule(opts, cmd, args[0])
 			if err != nil {
@@ -355,7 +351,6 @@ func newSchedulesResyncCommand(opts *cli.Options) *cobra.Command {
 		Use:     "resync",
 		Short:   "Ask the scheduler adapters of every online agent for all their schedules",
 		Example: "  signalbox schedules resync",
-		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			s := opts.Scope(cmd.Context())
 			var done cli.Record[shape.Resync]

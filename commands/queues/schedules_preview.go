@@ -19,7 +19,6 @@ func newSchedulesPreviewCommand(opts *cli.Options) *cobra.Command {
 		Short: "Show the next runs of a timing or a schedule, without changing anything",
 		Example: `  signalbox schedules preview --cron "30 2 * * 1-5" --timezone Europe/Berlin
   signalbox schedules preview nightly --limit 20`,
-		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			t := flags.body(cmd)
 			query := shape.SchedulePreviewQuery{Kind: t.Kind, Expression: t.Expression, Timezone: t.Timezone, DayRule: t.DayRule, Limit: &limit}

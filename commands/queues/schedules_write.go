@@ -82,7 +82,6 @@ func newSchedulesCreateCommand(opts *cli.Options) *cobra.Command {
 		Example: `  signalbox schedules create nightly --engine celery --task reports.nightly --cron "30 1 * * *" --timezone Europe/Berlin
   signalbox schedules create beat --engine rq --task app.beat --every 5m --catch-up skip --kwargs '{"full":true}'
   signalbox schedules create launch --engine celery --task app.launch --at 2027-06-01T08:00:00+02:00`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			body := flags.body(cmd).AsNew(scheduler)
 			body.Name = &args[0]
@@ -119,7 +118,6 @@ func newSchedulesUpdateCommand(opts *cli.Options) *cobra.Command {
 		Short: "Change fields of a schedule; slots count from now when its timing changes",
 		Example: `  signalbox schedules update nightly --cron "0 2 * * *"
   signalbox schedules update nightly --name nightly-report --catch-up skip`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			body := flags.body(cmd)
 			body.Name = optional.Of(name)
@@ -167,7 +165,6 @@ func newSchedulesDiffCommand(opts *cli.Options) *cobra.Command {
 		Long:  "Show what an import would create, change and, with --prune, delete. Nothing changes.\n\n" + importHelp,
 		Example: `  signalbox schedules diff schedules.toml
   signalbox schedules diff schedules.toml --prune --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return importSchedules(opts, cmd, args[0], ":diff", &flags)
 		},
@@ -186,7 +183,6 @@ func newSchedulesImportCommand(opts *cli.Options) *cobra.Command {
 		Example: `  signalbox schedules import schedules.toml --source git
   signalbox schedules import schedules.json --prune
   signalbox schedules import empty.toml --source git --prune --yes`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return importSchedules(opts, cmd, args[0], ":import", &flags)
 		},

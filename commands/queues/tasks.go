@@ -86,7 +86,6 @@ func newTasksShowCommand(opts *cli.Options) *cobra.Command {
 		Long:  "Show one task with its attempts and events.\n\n" + taskForms,
 		Example: `  signalbox tasks show celery:3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10
   signalbox tasks show 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --engine celery --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if events < 0 || events > 5000 {
 				return cli.Usagef("--events: must be between 0 and 5000, got %d", events)
@@ -182,7 +181,6 @@ func newTasksTreeCommand(opts *cli.Options) *cobra.Command {
 		Short: "Show a task's workflow as a tree",
 		Example: `  signalbox tasks tree celery:3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10
   signalbox tasks tree celery:3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s := opts.Scope(cmd.Context())
 			task, err := FindTask(cmd.Context(), s, TaskRef{engine, args[0]})

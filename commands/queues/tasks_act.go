@@ -70,7 +70,6 @@ func newTasksRetryCommand(opts *cli.Options) *cobra.Command {
 			"or under way, or may be, is refused without --again. Of several tasks without --args, those are skipped, like cancelled ones." + taskBatchLong,
 		Example: `  signalbox tasks retry celery:3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --wait
   signalbox tasks retry 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --args '[1]' --kwargs '{}' --deadline 10m --json`,
-		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			given := skip.given(cmd)
 			b.retry = &shape.RetryTask{SkipRetried: optional.Value(given.SkipRetried), SkipUnconfirmed: optional.Value(given.SkipUnconfirmed)}
@@ -154,7 +153,6 @@ func newTasksCancelCommand(opts *cli.Options) *cobra.Command {
 			"Either way, pending retries are withdrawn, and rules and bulk retries skip the task and its retries until you retry it." + taskBatchLong,
 		Example: `  signalbox tasks cancel celery:3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --wait
   signalbox tasks cancel 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 77ab0c5e-6b1d-4f0a-8a3e-1c2d3e4f5a6b --yes --json`,
-		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := confirm.Ask(opts, fmt.Sprintf("Cancel %s?", human.Plural(len(args), "task", "tasks"))); err != nil {
 				return err

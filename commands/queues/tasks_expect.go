@@ -17,7 +17,6 @@ func newTasksExpectCommand(opts *cli.Options) *cobra.Command {
 
 This creates the schedule record expect:NAME. Change it with "schedules update", and remove it with "schedules delete".`,
 		Example: "  signalbox tasks expect reports.hourly --every 1h",
-		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if every == "" {
 				return cli.Usagef("--every is required")

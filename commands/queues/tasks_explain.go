@@ -18,7 +18,6 @@ not due, or a retry is pending. It uses the broker if one is connected, and othe
 ` + taskForms,
 		Example: `  signalbox tasks explain celery:3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10
   signalbox tasks explain celery:3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s := opts.Scope(cmd.Context())
 			t, err := FindTask(cmd.Context(), s, TaskRef{engine, args[0]})

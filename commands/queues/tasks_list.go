@@ -176,7 +176,6 @@ func newTasksCountCommand(opts *cli.Options) *cobra.Command {
 		Short:   "Count tasks by state",
 		Long:    "Count tasks by state. Lost tasks are also counted as started.",
 		Example: "  signalbox tasks count --since 1h --queue mail",
-		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			s, q, err := f.query(cmd.Context(), opts)
 			if err != nil {
@@ -226,7 +225,6 @@ func newTasksExportCommand(opts *cli.Options) *cobra.Command {
 		Short: "Write all tasks that match as CSV, JSON or an Excel file",
 		Example: `  signalbox tasks export --state failure --since 7d > failures.csv
   signalbox tasks export --format xlsx --fields name,state,runtime_ms > tasks.xlsx`,
-		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
 			case opts.JSON:

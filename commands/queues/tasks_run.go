@@ -26,7 +26,6 @@ func newTasksRunCommand(opts *cli.Options) *cobra.Command {
 warning. The exit code is 0 when the task was queued, however it ends; 1 when the agent refused it; 7 without a response in time.`,
 		Example: `  signalbox tasks run reports.nightly
   signalbox tasks run app.add --args '[1, 2]' --kwargs '{"round": true}' --queue math --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cli.FirstArg(completeRegisteredTasks(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			task.name = args[0]

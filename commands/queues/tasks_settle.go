@@ -18,7 +18,6 @@ retry them or they run again. Nothing is sent to your workers.
 
 ` + taskForms,
 		Example: "  signalbox tasks settle celery:3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10",
-		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			verb, s := "settle", opts.Scope(cmd.Context())
 			if undo {

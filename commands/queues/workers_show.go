@@ -24,7 +24,6 @@ func newWorkersShowCommand(opts *cli.Options) *cobra.Command {
 		Short: "Show a worker's pool, queues and tasks, with advice on its settings",
 		Example: `  signalbox workers show web@vm
   signalbox workers show 3f1c --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
 			s, id, err := FindWorker(ctx, opts, args[0])

@@ -82,7 +82,6 @@ func newRoomAgentsShowCommand(opts *cli.Options) *cobra.Command {
 		Short: "Show an agent and its status in each of its rooms",
 		Example: `  signalbox roomagents show build-bot
   signalbox roomagents show 0193 --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cli.FirstArg(completeRoomAgents(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, id, err := opts.Find(cmd.Context(), cli.KindRoomAgent, args[0])
@@ -152,7 +151,6 @@ func newRoomAgentsWatchCommand(opts *cli.Options) *cobra.Command {
 or its model is always_on.`,
 		Example: `  signalbox roomagents watch build-bot
   signalbox roomagents watch build-bot --off`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cli.FirstArg(completeRoomAgents(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, id, err := opts.Find(cmd.Context(), cli.KindRoomAgent, args[0])
@@ -179,7 +177,6 @@ func newRoomAgentsDeleteCommand(opts *cli.Options) *cobra.Command {
 removed. Its messages stay in the rooms, and its name can be reused.`,
 		Example: `  signalbox roomagents delete build-bot --yes
   signalbox roomagents delete 0193 --yes --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cli.FirstArg(completeRoomAgents(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, id, err := opts.Find(cmd.Context(), cli.KindRoomAgent, args[0])
@@ -221,7 +218,6 @@ only null, which opens the agent; on a terminal you are asked first.`,
 		Example: `  signalbox roomagents policy build-bot
   signalbox roomagents policy build-bot --open
   signalbox roomagents policy build-bot --file policy.json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cli.FirstArg(completeRoomAgents(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var rules json.RawMessage

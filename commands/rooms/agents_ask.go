@@ -25,7 +25,6 @@ Waiting does not count towards the run's --timeout, and outlasts a restart of th
 the program again from its beginning, and the same question is then approved at once. So ask before you change anything.`,
 		Example: `  signalbox roomagents ask "Deploy 2.4 to production?"
   signalbox roomagents ask "Apply this plan?" --detail plan.txt --expires 1h`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			q.Text = args[0]

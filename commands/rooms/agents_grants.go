@@ -23,7 +23,6 @@ func newRoomGrantsCommand(opts *cli.Options) *cobra.Command {
 		Short: "Revoke a grant by its id, in open sessions too",
 		Example: `  signalbox roomagents grants revoke 3c1aca06
   signalbox roomagents grants revoke 3c1aca06 --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return opts.DeleteListed(cmd.Context(), "room-grants", "grant", args[0], "revoked")
@@ -43,7 +42,6 @@ Members of those rooms can learn whatever the agent can read, including task arg
 only their owners, managers and admins can add members.`,
 		Example: `  signalbox roomagents grants add build-bot --project default --room ops
   signalbox roomagents grants add build-bot --archive --room ops --room media`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cli.FirstArg(completeRoomAgents(opts)),
 		PreRunE: func(cmd *cobra.Command, _ []string) error {
 			switch named := cmd.Flags().Changed("project"); {

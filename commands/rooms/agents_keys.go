@@ -40,7 +40,6 @@ read; everything else goes to stderr.`,
 		Example: `  signalbox roomagents keys create laptop --out registration.key
   signalbox roomagents keys create ben-laptop --person ben@example.com
   signalbox roomagents keys create installer --bootstrap --json`,
-		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if bootstrap && person != "" {
 				return cli.Usagef("--bootstrap and --person exclude each other: a bootstrap key belongs to no user")
@@ -122,7 +121,6 @@ func newRegistrationKeysRevokeCommand(opts *cli.Options) *cobra.Command {
 		Short: "Revoke a registration key permanently; its agents keep working",
 		Example: `  signalbox roomagents keys revoke laptop --yes
   signalbox roomagents keys revoke 0193 --yes --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, id, err := opts.Find(cmd.Context(), cli.KindRegistrationKey, args[0])
 			if err != nil {

@@ -74,7 +74,6 @@ new key and the given profile; its id, its rooms and its policy stay.`,
 		Example: `  signalbox roomagents register build-bot --out build-bot.env
   signalbox roomagents register build-bot --type claude-code --open --write
   signalbox roomagents register ben-bot --owner ben@example.com --endpoint https://signalbox.example.com --format env --out ben-bot.env`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := out.check(); err != nil {
 				return err
@@ -141,7 +140,6 @@ func newRoomAgentsRotateCommand(opts *cli.Options) *cobra.Command {
 agent is disconnected. Profile, rooms and policy stay.`,
 		Example: `  signalbox roomagents rotate build-bot --yes
   signalbox roomagents rotate build-bot --yes --write`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cli.FirstArg(completeRoomAgents(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := out.check(); err != nil {

@@ -56,7 +56,6 @@ for $ROOM_MCP_URL), and runs as you, in the current directory. If you can admini
 The runner therefore refuses to start there, unless you add --trusted.`,
 		Example: `  signalbox roomagents run --env-file bot.env --verb 'deploy VERSION' --verb status -- ./deploy.sh
   signalbox roomagents run --env-file bot.env --conversation -- ollama run --nowordwrap llama3.2`,
-		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r.Command = args
 			if err := r.check(); err != nil {

@@ -45,7 +45,6 @@ func findBridge(ctx context.Context, c *cli.Client, arg string) (bridgeRecord, e
 
 // onBridge completes a command whose first argument is a bridge. run gets the other arguments.
 func onBridge(o *cli.Options, cmd *cobra.Command, run func(context.Context, *cli.Client, bridgeRecord, []string) error) *cobra.Command {
-	cmd.Args = cobra.ExactArgs(len(strings.Fields(cmd.Use)) - 1)
 	cmd.ValidArgsFunction = cli.FirstArg(o.CompleteFrom("/bridges", func(r cli.Record[cli.Completable]) (string, string) { return r.V.Name, r.V.Status }))
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c := o.Client()

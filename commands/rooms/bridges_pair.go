@@ -31,7 +31,6 @@ Matrix needs an account of its own that is invited to an unencrypted room. Slack
 On a terminal you are asked for the tokens or the password. Tokens are stored encrypted and never shown again.`,
 		Example: `  signalbox bridges create team --kind matrix --url https://matrix.example.com --user signalbox --room ops --channel '#ops:example.com'
   signalbox bridges create team --kind slack --token-file bot.token --app-token-file app.token --room ops --channel ops --yes`,
-		Args: cobra.ExactArgs(1),
 		PreRunE: func(*cobra.Command, []string) error {
 			switch {
 			case body.Kind == "":
@@ -160,7 +159,6 @@ func newBridgesManifestCommand(opts *cli.Options) *cobra.Command {
 bot token, and generate an app-level token with the scope connections:write under Basic Information.`,
 		Example: `  signalbox bridges manifest
   signalbox bridges manifest --name Staging`,
-		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			manifest := strings.TrimSpace(slack.Manifest(name))
 			return opts.Print(cli.Doc("manifest", manifest), func() error { return opts.Out.WriteLine([]byte(manifest)) })

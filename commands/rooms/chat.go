@@ -40,7 +40,6 @@ until its last message has been printed, then exits.`,
 		Example: `  signalbox rooms chat plaza
   signalbox rooms chat plaza --as ben@example.com
   printf '@build-bot status?\n' | signalbox rooms chat plaza`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: roomThen(opts, nil),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if last < 0 {

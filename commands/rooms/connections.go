@@ -92,7 +92,6 @@ func newConnectionsShowCommand(opts *cli.Options) *cobra.Command {
 		Short: "Show one connection",
 		Example: `  signalbox connections show 5d0c
   signalbox connections show 5d0c1c3e-8d0e-4f64-9b9f-3c2b7b1a0e11 --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cli.FirstArg(completeConnections(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, id, err := opts.Find(cmd.Context(), cli.KindConnection, args[0])
@@ -143,7 +142,6 @@ func newConnectionsEvictCommand(opts *cli.Options) *cobra.Command {
 after the last event it handled; to keep an agent out, rotate its key instead.`,
 		Example: `  signalbox connections evict 5d0c --yes
   signalbox connections evict 5d0c --yes --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cli.FirstArg(completeConnections(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, id, err := opts.Find(cmd.Context(), cli.KindConnection, args[0])

@@ -20,7 +20,6 @@ func newRoomsEditMessageCommand(opts *cli.Options) *cobra.Command {
 MESSAGE is its id, or ROOM:POSITION as rooms tail shows it. TEXT "-" reads the text from stdin.`,
 		Example: `  signalbox rooms edit-message plaza:12 'the token is in the vault'
   signalbox rooms edit-message plaza:12 'deploy finished' --json`,
-		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			text, err := messageText(opts, args[1])
 			if err != nil {
@@ -47,7 +46,6 @@ If a bridge's chat service rejected the deletion, repeat the command to try agai
 MESSAGE is its id, or ROOM:POSITION as rooms tail shows it.`,
 		Example: `  signalbox rooms delete-message plaza:12
   signalbox rooms delete-message plaza:12 --yes --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, path, err := messageToRevise(cmd.Context(), opts, args[0])
 			if err != nil {

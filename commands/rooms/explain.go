@@ -26,7 +26,6 @@ In a bridged room it also shows whether the message reached the channel, and --a
 MESSAGE is its id, or ROOM:POSITION as rooms tail shows it. Only recent deliveries are recorded, in memory.`,
 		Example: `  signalbox rooms explain plaza:12 --agent build-bot
   signalbox rooms explain 01932d1f-0000-7000-8000-000000000001 --agent build-bot --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c := opts.Client()
 			id, err := FindItem(cmd.Context(), c, args[0])

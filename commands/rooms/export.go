@@ -25,7 +25,6 @@ func newRoomsExportCommand(opts *cli.Options) *cobra.Command {
 		Long: `Save a room's messages and attachments as a ZIP file. FILE must not exist, and is removed if the download fails.
 If the server cannot include some attachments, FILE is kept, they are listed, and the exit code is 1.`,
 		Example:           `  signalbox rooms export plaza plaza.zip`,
-		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: roomThen(opts, nil),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, id, err := opts.Find(cmd.Context(), cli.KindRoom, args[0])

@@ -28,7 +28,6 @@ func newLinksListCommand(opts *cli.Options) *cobra.Command {
 		Short: "List the rooms that a room links to",
 		Example: `  signalbox rooms links list plaza
   signalbox rooms links list plaza --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: roomThen(opts, nil),
 		RunE: cli.RunList(opts, cli.Listing[shape.Link]{
 			Fetch: func(cmd *cobra.Command, args []string) (*cli.Page[shape.Link], error) {
@@ -58,7 +57,6 @@ func newLinksAddCommand(opts *cli.Options) *cobra.Command {
 		Short: "Link a room to another",
 		Example: `  signalbox rooms links add plaza archive-room --label 'older discussions'
   signalbox rooms links add plaza archive-room --json`,
-		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: roomThen(opts, opts.CompleteRooms()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c := opts.Client()
@@ -85,7 +83,6 @@ func newLinksRemoveCommand(opts *cli.Options) *cobra.Command {
 		Short: "Remove a link",
 		Example: `  signalbox rooms links remove plaza archive-room
   signalbox rooms links remove plaza archive-room --json`,
-		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: roomThen(opts, opts.CompleteRooms()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c := opts.Client()

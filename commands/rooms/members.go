@@ -29,7 +29,6 @@ An agent receives the messages posted after it joins. Its own policy decides who
 		Example: `  signalbox rooms invite plaza build-bot review-bot
   signalbox rooms invite plaza review-bot --alias rb --listening
   signalbox rooms invite plaza --person ben@example.com --manager`,
-		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: roomThen(opts, completeRoomAgents(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			agents := args[1:]
@@ -101,7 +100,6 @@ func newRoomsRemoveCommand(opts *cli.Options) *cobra.Command {
 reported. Their messages stay in the room's history.`,
 		Example: `  signalbox rooms remove plaza build-bot
   signalbox rooms remove plaza --person ben@example.com --json`,
-		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: roomThen(opts, completeRoomAgents(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 && len(people) == 0 {
@@ -152,7 +150,6 @@ func newRoomsPolicyCommand(opts *cli.Options) *cobra.Command {
 are still delivered but not marked as addressed, so an agent that only acts when addressed ignores them.`,
 		Example: `  signalbox rooms policy plaza
   signalbox rooms policy plaza --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: roomThen(opts, nil),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, id, err := opts.Find(cmd.Context(), cli.KindRoom, args[0])

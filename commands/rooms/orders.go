@@ -29,7 +29,6 @@ func newRoomsOrdersCommand(opts *cli.Options) *cobra.Command {
 		Short: "List what agents are working on, and what waits for them",
 		Example: `  signalbox rooms orders plaza
   signalbox rooms orders plaza --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: roomThen(opts, nil),
 		RunE: cli.RunList(opts, cli.Listing[shape.OrderDetail]{
 			Fetch: func(cmd *cobra.Command, args []string) (*cli.Page[shape.OrderDetail], error) {
@@ -67,7 +66,6 @@ func newRoomsCancelCommand(opts *cli.Options) *cobra.Command {
 until its runner has stopped the program.`,
 		Example: `  signalbox rooms cancel plaza 7f3a09c1
   signalbox rooms cancel plaza 7f3a09c1 --json`,
-		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: roomThen(opts, nil),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, roomID, err := opts.Find(cmd.Context(), cli.KindRoom, args[0])

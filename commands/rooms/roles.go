@@ -30,7 +30,6 @@ func newRolesListCommand(opts *cli.Options) *cobra.Command {
 		Short: "List the roles of a room and who holds them now",
 		Example: `  signalbox rooms roles list plaza
   signalbox rooms roles list plaza --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: roomThen(opts, nil),
 		RunE: cli.RunList(opts, cli.Listing[shape.Role]{
 			Fetch: func(cmd *cobra.Command, args []string) (*cli.Page[shape.Role], error) {
@@ -68,7 +67,6 @@ func newRolesDefineCommand(opts *cli.Options) *cobra.Command {
 		Short: "Define a role that agents of the room can take",
 		Example: `  signalbox rooms roles define plaza reviewer --instructions 'Review each change before it is merged.'
   signalbox rooms roles define plaza lead --exclusive --json`,
-		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: roomThen(opts, nil),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			words, err := cli.TextOrFile("--instructions", instructions)
@@ -107,7 +105,6 @@ func newRolesEditCommand(opts *cli.Options) *cobra.Command {
 		Short: "Change a role",
 		Example: `  signalbox rooms roles edit plaza reviewer --instructions @reviewer.md
   signalbox rooms roles edit plaza lead --exclusive=false --json`,
-		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: roomThen(opts, nil),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			words, err := cli.TextOrFile("--instructions", instructions)
@@ -142,7 +139,6 @@ func newRolesDeleteCommand(opts *cli.Options) *cobra.Command {
 		Short: "Delete a role; whoever holds it loses it",
 		Example: `  signalbox rooms roles delete plaza reviewer
   signalbox rooms roles delete plaza reviewer --json`,
-		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: roomThen(opts, nil),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, id, err := opts.Find(cmd.Context(), cli.KindRoom, args[0])

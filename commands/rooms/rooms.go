@@ -87,7 +87,6 @@ func newRoomsShowCommand(opts *cli.Options) *cobra.Command {
 		Short: "Show a room with its members, roles, links and instructions",
 		Example: `  signalbox rooms show plaza
   signalbox rooms show 0193 --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: roomThen(opts, nil),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, id, err := opts.Find(cmd.Context(), cli.KindRoom, args[0])
@@ -240,7 +239,6 @@ Agents receive every message from now on; each agent's own policy decides who ma
 		Example: `  signalbox rooms create plaza --agent build-bot --agent review-bot
   signalbox rooms create ops --type channel_private --person ben@example.com
   signalbox rooms create docs --instructions @docs-room.md --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			instructions, err := cli.TextOrFile("--instructions", flags.instructions)
 			if err != nil {
@@ -292,7 +290,6 @@ func newRoomsUpdateCommand(opts *cli.Options) *cobra.Command {
 		Short: "Change a room's name, description, instructions, visibility or turn limit",
 		Example: `  signalbox rooms update plaza --description 'where builds are discussed'
   signalbox rooms update plaza --instructions @plaza.md --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: roomThen(opts, nil),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			body, err := flags.patch(cmd)
@@ -331,7 +328,6 @@ func newRoomVerbCommand(opts *cli.Options, v roomVerb) *cobra.Command {
 		Short:             v.short,
 		Long:              v.long,
 		Example:           fmt.Sprintf("  signalbox rooms %s plaza\n  signalbox rooms %s plaza --json", v.name, v.name),
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: roomThen(opts, nil),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, id, err := opts.Find(cmd.Context(), cli.KindRoom, args[0])
@@ -366,7 +362,6 @@ func newRoomsDeleteCommand(opts *cli.Options) *cobra.Command {
 a gap being reported. To keep the history, archive the room instead.`,
 		Example: `  signalbox rooms delete plaza --yes
   signalbox rooms delete 0193 --yes --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: roomThen(opts, nil),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, id, err := opts.Find(cmd.Context(), cli.KindRoom, args[0])

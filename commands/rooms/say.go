@@ -97,7 +97,6 @@ TEXT "-" reads the message from stdin. Mention an agent with @NAME to address it
 		Example: `  signalbox rooms say plaza '@build-bot status?'
   signalbox rooms say plaza '!reset @build-bot' --as ben@example.com
   signalbox rooms say plaza 'thanks' --thread plaza:12 --json`,
-		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: roomThen(opts, nil),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			text, err := messageText(opts, args[1])

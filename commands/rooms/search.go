@@ -19,7 +19,6 @@ func newRoomsSearchCommand(opts *cli.Options) *cobra.Command {
 		Long:  "Search the messages of all rooms that you can read, newest first. Every word must occur in the text or a file name, in any case.",
 		Example: `  signalbox rooms search deploy failed
   signalbox rooms search timeout --room plaza --json`,
-		Args: cobra.MinimumNArgs(1),
 		RunE: cli.RunList(opts, cli.Listing[shape.MessageHit]{
 			Filters: &f,
 			Fetch: func(cmd *cobra.Command, args []string) (*cli.Page[shape.MessageHit], error) {

@@ -66,7 +66,6 @@ ROOM:POSITION.` + cli.StreamHelp,
 		Example: `  signalbox rooms tail plaza
   signalbox rooms tail plaza --last 20
   signalbox rooms tail plaza --cursor 0 --follow=false --json`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: roomThen(opts, nil),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if last < 0 {

@@ -80,7 +80,6 @@ Steps that are interrupted by a stop or a crash resume from the journal at the n
 the daemon reports when it is ready (Type=notify).`,
 		Example: `  signalbox daemon run --config /etc/signalbox/daemon.toml
   SIGNALBOX_DAEMON_CONFIG=nas.toml signalbox daemon run`,
-		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			file, err := findDaemonFile(opts, *flag)
 			if err != nil {
@@ -172,7 +171,6 @@ Leftovers are listed too: directories of inactive jobs, directories moved to .ar
 database, trash that the daemon has no record of, and old versions kept by refreshes. None of these is removed automatically.`,
 		Example: `  signalbox daemon status
   signalbox daemon status --config nas.toml --json`,
-		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			all, err := loadDaemonConfigs(opts, *flag)
 			if err != nil {

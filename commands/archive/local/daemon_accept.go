@@ -30,7 +30,6 @@ A directory that is backed up, or a destination with all backups in it, is named
 destination's directory is created on a blank disk. With --config, the ROOT "destination" stands for it.`,
 		Example: `  signalbox daemon accept media --config nas.toml
   signalbox daemon accept /mnt/backup --empty --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			c, root, err := rootToAccept(opts, *flag, args[0])
 			if err != nil {

@@ -35,7 +35,6 @@ With a torrent client it tests the password, the version and the path map, and w
 management. To test a path it briefly writes a small file there.`,
 		Example: `  signalbox daemon check --config nas.toml
   signalbox daemon check --config nas.toml --offline --json`,
-		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			all, err := loadDaemonConfigs(opts, *flag)
 			if err != nil {

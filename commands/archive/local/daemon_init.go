@@ -64,7 +64,6 @@ Where it can, the daemon then keeps its files beside a content root, in .archive
   signalbox daemon init --config nas.toml --control ws://127.0.0.1:7700/daemon/v2 --name nas --content media=/srv/media
   signalbox daemon init --config pi.toml --control wss://box.example/daemon/v2 --name pi --content /srv/archive \
       --receive /srv/in --outbox /srv/out --shared outbox=/mnt/nas/out`,
-		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			path, err := daemonFile(opts, *file)
 			if err != nil {

@@ -72,7 +72,6 @@ If a step fails, repeat the command with the same link. An existing configuratio
   signalbox daemon join --folder ~/Pictures
   signalbox daemon join LINK --content /srv/media --start service
   signalbox daemon join LINK --qbittorrent http://127.0.0.1:8080 --client-user admin --client-password-file qbit.password`,
-		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		PreRunE: func(_ *cobra.Command, args []string) (err error) {
 			if len(args) > 0 {

@@ -17,7 +17,6 @@ machine go on. No file in it is touched, and "signalbox daemon join" allows it a
 "signalbox folders remove" does this for a directory of its own machine, and prints this command for another.`,
 		Example: `  signalbox daemon leave ~/Documents
   signalbox daemon leave /mnt/backup --json`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			m := machineOf(opts)
 			member := m.at(args[0])

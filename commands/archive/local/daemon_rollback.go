@@ -23,7 +23,6 @@ Content and trash are not touched. The daemon forgets the jobs that have begun o
 their step, or holds them for you to resolve. Let them finish first if you can.`,
 		Example: `  signalbox daemon rollback --config nas.toml
   signalbox daemon rollback --config nas.toml --yes --json`,
-		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c, err := load()
 			if err != nil {

@@ -38,7 +38,6 @@ Safe means that, at the time shown, another disk had a verified copy of all that
 hour, or now with --rescan.`,
 		Example: `  signalbox folders list
   signalbox folders list --rescan --json`,
-		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			rows, err := archivecmd.ListFolders(cmd.Context(), opts.Client(), rescan)
 			if err != nil {

@@ -47,7 +47,6 @@ run there, and waits for up to 15 minutes. Repeat the command if a step fails.`,
 		Example: `  signalbox folders recover
   signalbox folders recover --from /mnt/backup --machine desk
   signalbox folders recover laptop: --from /volume1/backup --yes --json`,
-		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r.begin(opts)
 			r.takeOver, r.recovering = true, true

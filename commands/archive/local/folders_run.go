@@ -24,7 +24,6 @@ func newFoldersRunCommand(opts *cli.Options) *cobra.Command {
 The exit code is 0 only if every one of these backups is then safe, as of this run.`,
 		Example: `  signalbox folders run
   signalbox folders run ~/Documents --json`,
-		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, c := cmd.Context(), opts.Client()
 			before, err := chooseFolders(ctx, c, &machine, args)
