@@ -66,7 +66,7 @@ const (
 // the archive jobs, in this order. A beginning of an id must be unique among all of them.
 func onAnyPlane(o *cli.Options, cmd *cobra.Command, arg string) (planeID, error) {
 	ctx := cmd.Context()
-	s, id, agentErr := queues.ResolveCommand(o, cmd, arg)
+	s, id, agentErr := queues.FindCommand(ctx, o, arg)
 	if agentErr != nil && !fault.Is(agentErr, fault.NotFound) {
 		return planeID{}, agentErr // also what is no id
 	}

@@ -49,7 +49,7 @@ func webPages() []webPage {
 			{"agent", "agent_id", idInProject("agent")}}},
 		{"commands show, commands explain", "commands", webCommand, nil},
 		{"bulk-retries list", "bulk-retries", nil, []webFilter{same("open")}},
-		{"bulk-retries show, bulk-retries watch", "bulk-retries", webBulkRetry, []webFilter{status}},
+		{"bulk-retries show, bulk-retries watch", "bulk-retries", webID(queues.ResolveBulkRetry), []webFilter{status}},
 		{"schedules list", "schedules", nil, []webFilter{same("engine"), same("scheduler"), same("source"), {"state", "enabled", webEnabled}}},
 		{"schedules show, schedules explain", "schedules", idInProject("schedule"), nil},
 		{"rules list", "automation", nil, nil},
@@ -60,13 +60,13 @@ func webPages() []webPage {
 		{"trends", "trends", nil, []webFilter{since, webTime("until"), same("step"), same("by"), same("name"), same("engine"), same("sort"), same("limit"),
 			{"points", "as", func(*cli.Options, *cobra.Command, string) (string, error) { return "table", nil }}}},
 		{"workers, workers list", "workers", nil, []webFilter{state, same("engine"), same("queue"), {"search", "name", nil}, same("all")}},
-		{"workers show", "workers", webWorker, nil},
+		{"workers show", "workers", webID(queues.FindWorker), nil},
 		{"queues, queues list", "queues", nil, []webFilter{same("engine")}},
 		{"brokers show", "queues", nil, nil},
 		{"agents list", "agents", nil, []webFilter{{"state", "state", webAgentState}, {"revoked", "include_revoked", nil}}},
 		{"agents show", "agents", idInProject("agent"), nil},
 		{"notifications list", "notifications", nil, []webFilter{state, {"channel", "channel_id", webChannel}}},
-		{"notifications show", "notifications", webNotification, nil},
+		{"notifications show", "notifications", webID(admin.ResolveNotification), nil},
 		{"notifications channels list", "notifications/channels", nil, nil},
 		{"notifications rules list", "notifications/rules", nil, nil},
 		{"audit list", "audit", nil, []webFilter{since, same("outcome"), {"action", "action_prefix", nil}, {"user", "user_id", nil}}},
@@ -127,26 +127,31 @@ func webEnabled(_ *cli.Options, _ *cobra.Command, state string) (string, error) 
 	return fmt.Sprint(state != "disabled"), nil
 }
 
-func idInProject(kind string) webFinder {
+// webFound puts into the URL the id of what a finder of the command line finds.
+func webFound[C, T any](find cli.Finder[C, T], id func(T) string) webFinder {
 	return func(o *cli.Options, cmd *cobra.Command, text string) (string, error) {
-		s := o.Scope(cmd.Context())
-		return s.Resolve(cmd.Context(), kind, text)
+		_, found, err := find(cmd.Context(), o, text)
+		return id(found), err
 	}
 }
 
-func idInRooms(kind string) webFinder {
-	return func(o *cli.Options, cmd *cobra.Command, text string) (string, error) {
-		_, id, err := o.Find(cmd.Context(), kind, text)
-		return id, err
-	}
+func webID[C any](find cli.Finder[C, string]) webFinder {
+	return webFound(find, func(id string) string { return id })
 }
+
+func idInProject(kind string) webFinder { return webID(cli.InProject(kind)) }
+
+func idInRooms(kind string) webFinder { return webID(cli.ByName(kind)) }
 
 func idInArchive(kind string) webFinder {
-	return func(o *cli.Options, cmd *cobra.Command, text string) (string, error) {
-		_, found, err := archive.Find(cmd.Context(), o, kind, text)
-		return found.ID, err
-	}
+	return webFound(archive.ByName(kind), func(n shape.Named) string { return n.ID })
 }
+
+var (
+	webChannel    = webFound(admin.ResolveChannel, func(c cli.Record[shape.MadeChannel]) string { return c.V.ID })
+	webAutomation = webFound(queues.FindRule, func(r cli.Record[shape.AutomationRule]) string { return r.V.ID })
+	webJob        = webFound(archive.FindJob, func(j cli.Record[shape.JobDetail]) string { return j.V.ID })
+)
 
 func webTask(o *cli.Options, cmd *cobra.Command, text string) (string, error) {
 	s := o.Scope(cmd.Context())
@@ -196,37 +201,7 @@ func webCommand(o *cli.Options, cmd *cobra.Command, text string) (string, error)
 	return cli.APIPath("daemons", e.Command.DaemonID), err
 }
 
-func webBulkRetry(o *cli.Options, cmd *cobra.Command, text string) (string, error) {
-	_, id, err := queues.ResolveBulkRetry(o, cmd, text)
-	return id, err
-}
-
-func webChannel(o *cli.Options, cmd *cobra.Command, text string) (string, error) {
-	_, channel, err := admin.ResolveChannel(cmd.Context(), o, text)
-	return channel.V.ID, err
-}
-
-func webAutomation(o *cli.Options, cmd *cobra.Command, text string) (string, error) {
-	_, r, err := queues.FindRule(cmd.Context(), o, text)
-	return r.V.ID, err
-}
-
-func webNotification(o *cli.Options, cmd *cobra.Command, text string) (string, error) {
-	_, id, err := admin.ResolveNotification(cmd.Context(), o, text)
-	return id, err
-}
-
 func webMessage(o *cli.Options, cmd *cobra.Command, text string) (string, error) {
 	c := o.Client()
 	return rooms.FindItem(cmd.Context(), c, text)
-}
-
-func webJob(o *cli.Options, cmd *cobra.Command, text string) (string, error) {
-	_, job, err := archive.FindJob(cmd.Context(), o, text)
-	return job.V.ID, err
-}
-
-func webWorker(o *cli.Options, cmd *cobra.Command, ref string) (string, error) {
-	_, id, err := queues.FindWorker(cmd.Context(), o, ref)
-	return id, err
 }

@@ -23,11 +23,7 @@ func NewAPIKeysCommand(opts *cli.Options) *cobra.Command {
 		Example: "  signalbox apikeys list",
 	}
 	cmd.AddCommand(newAPIKeysCreateCommand(opts), newAPIKeysListCommand(opts), newAPIKeysNarrowCommand(opts), newAPIKeysRevokeCommand(opts),
-		cli.NewSetupsCommand(opts, "KEY", "a key", "signalbox apikeys setups deploy", func(cmd *cobra.Command, arg string) (*cli.Client, string, error) {
-			c := opts.Client()
-			id, err := resolveAPIKey(cmd, c, arg)
-			return c, cli.APIPath("api-keys", id), err
-		}))
+		cli.NewSetupsCommand(opts, "KEY", "a key", "signalbox apikeys setups deploy", "api-keys", resolveAPIKey))
 	return cmd
 }
 
@@ -59,9 +55,7 @@ Only an admin key reads private rooms and direct chats, unless you add --rooms a
 					return err
 				}
 			}
-			if cmd.Flags().Changed("expires-in-days") {
-				body.ExpiresInDays = &expiresDays
-			}
+			body.ExpiresInDays = cli.IfChanged(cmd, "expires-in-days", expiresDays)
 			c := opts.Client()
 			if bound {
 				s := opts.Scope(cmd.Context())
@@ -96,7 +90,7 @@ Only an admin key reads private rooms and direct chats, unless you add --rooms a
 	addRoomsFlag(cmd, &rooms)
 	cmd.Flags().IntVar(&expiresDays, "expires-in-days", 0, "days until it expires, 1 to 3650 (default: never)")
 	cmd.Flags().BoolVar(&bound, "bind", false, "bind the key to one project")
-	_ = cmd.RegisterFlagCompletionFunc("role", cobra.FixedCompletions(roles, cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("role", cli.Words(roles...))
 	cmd.Flags().StringVar(&out, "out", "", "new file for the key, readable by its owner only; never overwrites")
 	opts.AddIfMissing(cmd, func(args []string) cli.Target { return apiKeyTarget(opts, args[0], bound, out) })
 	return cmd
@@ -144,28 +138,23 @@ With --hand-over they stay valid, as if you had created them.
 		Example: `  signalbox apikeys revoke 91c4 --yes
   signalbox apikeys revoke 91c4 --also-disable all --yes
   signalbox apikeys revoke 91c4 --hand-over --yes`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c := opts.Client()
-			id, err := resolveAPIKey(cmd, c, args[0])
-			if err != nil {
-				return err
-			}
+		RunE: cli.RunOn(opts, resolveAPIKey, func(ctx context.Context, c *cli.Client, id string, _ []string) error {
 			also := ""
 			if !handOver {
 				var keys []cli.Record[shape.APIKey]
-				if err := c.Get(cmd.Context(), "/api-keys", nil, &keys); err != nil {
+				if err := c.Get(ctx, "/api-keys", nil, &keys); err != nil {
 					return err
 				}
 				if names := keysMadeBy(keys, id); len(names) > 0 {
 					also = fmt.Sprintf(" and the keys that it created (%s), except your own", cli.OneLine(strings.Join(names, ", ")))
 				}
 			}
-			if err := confirm.Ask(opts, revokeQuestion(cmd.Context(), c, id, also)); err != nil {
+			if err := confirm.Ask(opts, revokeQuestion(ctx, c, id, also)); err != nil {
 				return err
 			}
 			offer.NoAsk = confirm.Yes
-			return revokeAPIKey(cmd.Context(), opts, c, id, handOver, also, offer)
-		},
+			return revokeAPIKey(ctx, opts, c, id, handOver, also, offer)
+		}),
 	}
 	confirm.Add(cmd)
 	offer.Add(cmd)
@@ -231,21 +220,22 @@ func keysMadeBy(keys []cli.Record[shape.APIKey], id string) (names []string) {
 
 // resolveAPIKey matches against the list: keys belong to no project, and the resolve route is a project's. Revoked keys count
 // only if no other matches, since a key's successor often has its name.
-func resolveAPIKey(cmd *cobra.Command, c *cli.Client, arg string) (string, error) {
+func resolveAPIKey(ctx context.Context, o *cli.Options, arg string) (*cli.Client, string, error) {
+	c := o.Client()
 	if id, ok := cli.FullID(arg); ok {
-		return id, c.Err()
+		return c, id, c.Err()
 	}
 	for _, revoked := range []bool{false, true} {
 		var keys []shape.APIKey
-		if err := c.Get(cmd.Context(), "/api-keys", keysQuery(revoked), &keys); err != nil {
-			return "", err
+		if err := c.Get(ctx, "/api-keys", keysQuery(revoked), &keys); err != nil {
+			return c, "", err
 		}
 		k, err := cli.Only("API key", arg, keys, nil, func(k shape.APIKey) (string, bool) {
 			return k.ID + " " + k.Name, k.Name == arg || k.Prefix == arg || cli.BeginsID(k.ID, arg)
 		})
 		if k.ID != "" || err != nil {
-			return k.ID, err
+			return c, k.ID, err
 		}
 	}
-	return "", cli.NotFound("no API key %q", arg)
+	return c, "", cli.NotFound("no API key %q", arg)
 }

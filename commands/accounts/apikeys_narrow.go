@@ -1,6 +1,7 @@
 package accounts
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -32,8 +33,7 @@ With --rooms none or public the key cannot post in rooms, and neither can the no
 			if len(scopes) == 0 && (rooms == "" || cmd.Flags().Changed("scope")) {
 				return cli.Usagef("say what the key keeps: give --rooms, or --scope with at least one scope")
 			}
-			c := opts.Client()
-			key, err := unrevokedAPIKey(cmd, c, args[0])
+			c, key, err := unrevokedAPIKey(cmd.Context(), opts, args[0])
 			if err != nil {
 				return err
 			}
@@ -66,26 +66,26 @@ With --rooms none or public the key cannot post in rooms, and neither can the no
 	return cmd
 }
 
-func unrevokedAPIKey(cmd *cobra.Command, c *cli.Client, arg string) (shape.APIKey, error) {
-	id, err := resolveAPIKey(cmd, c, arg)
+func unrevokedAPIKey(ctx context.Context, o *cli.Options, arg string) (*cli.Client, shape.APIKey, error) {
+	c, id, err := resolveAPIKey(ctx, o, arg)
 	if err != nil {
-		return shape.APIKey{}, err
+		return nil, shape.APIKey{}, err
 	}
 	var keys []shape.APIKey
-	if err := c.Get(cmd.Context(), "/api-keys", nil, &keys); err != nil {
-		return shape.APIKey{}, err
+	if err := c.Get(ctx, "/api-keys", nil, &keys); err != nil {
+		return nil, shape.APIKey{}, err
 	}
 	i := slices.IndexFunc(keys, func(k shape.APIKey) bool { return k.ID == id })
 	if i < 0 {
-		return shape.APIKey{}, cli.NotFound("API key %q is revoked or does not exist", arg)
+		return nil, shape.APIKey{}, cli.NotFound("API key %q is revoked or does not exist", arg)
 	}
-	return keys[i], nil
+	return c, keys[i], nil
 }
 
 func addRoomsFlag(cmd *cobra.Command, rooms *string) {
 	cmd.Flags().StringVar(rooms, "rooms", "", "access to rooms: none, public (read-only), or all, which includes direct chats")
 	choices := []string{access.RoomsNone, access.RoomsPublic, access.RoomsAll}
-	_ = cmd.RegisterFlagCompletionFunc("rooms", cobra.FixedCompletions(choices, cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("rooms", cli.Words(choices...))
 }
 
 func limitRooms(scopes []string, rooms string) ([]string, error) {

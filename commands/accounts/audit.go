@@ -104,9 +104,7 @@ func newAuditVerifyCommand(opts *cli.Options) *cobra.Command {
 			case !v.V.OK:
 				return cli.Exitf(cli.ExitFailed, "audit chain is broken")
 			}
-			if !opts.JSON {
-				opts.Out.Text("the chain is intact")
-			}
+			opts.Out.Tell("the chain is intact")
 			return nil
 		},
 	}

@@ -50,9 +50,8 @@ func newConsoleLinkCommand(opts *cli.Options) *cobra.Command {
 			return makeLink(opts, cmd, c, "/console-links", id, shape.NewConsoleLink{PersonID: shape.UUID(id), ResetTwoFactor: resetTwoFactor})
 		},
 	}
-	cmd.Flags().StringVar(&person, "person", "", "whose password the link sets: email, name or id")
+	cli.NameVar(cmd, &person, "person", "whose password the link sets: email, name or id", opts.CompletePeople())
 	cmd.Flags().BoolVar(&resetTwoFactor, "reset-two-factor", false, resetTwoFactorHelp)
-	_ = cmd.RegisterFlagCompletionFunc("person", opts.CompletePeople())
 	return offersKeys(cmd)
 }
 
@@ -65,7 +64,7 @@ func newPeopleResetCommand(opts *cli.Options) *cobra.Command {
 password stays the same until it is used.`,
 		Example: `  signalbox users reset ben@example.com
   signalbox users reset ben@example.com --reset-two-factor`,
-		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
+		ValidArgsFunction: cli.CompleteEach(opts.CompletePeople()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, id, err := opts.Find(cmd.Context(), cli.KindPerson, args[0])
 			if err != nil {

@@ -67,11 +67,9 @@ With --room a new user becomes a guest, who reads and posts in that room only. P
 			})
 		},
 	}
-	cmd.Flags().Var(&cli.OneOf{Into: &role, Words: roles}, "role", "viewer, operator, admin, auditor, or none for rooms only")
-	cmd.Flags().StringVar(&into, "room", "", "room that the user joins, as a guest; without --role it gives no project")
+	cli.OneOfVar(cmd, &role, "role", roles, "viewer, operator, admin, auditor, or none for rooms only")
+	cli.NameVar(cmd, &into, "room", "room that the user joins, as a guest; without --role it gives no project", opts.CompleteRooms())
 	cmd.Flags().BoolVar(&everywhere, "all-projects", false, "give the role in all projects, future ones too")
-	_ = cmd.RegisterFlagCompletionFunc("room", opts.CompleteRooms())
-	_ = cmd.RegisterFlagCompletionFunc("role", cobra.FixedCompletions(roles, cobra.ShellCompDirectiveNoFileComp))
 	opts.AddIfMissing(cmd, func(args []string) cli.Target {
 		request := func() (shape.NewInvitation, error) { return newInvitation(opts, cmd, args[0], role, into, everywhere) }
 		return invitationTarget(opts, args[0], request)

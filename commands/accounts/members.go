@@ -76,12 +76,7 @@ func newMembersSetCommand(opts *membersOptions) *cobra.Command {
 		Short: "Make a user a viewer, operator, admin or auditor",
 		Example: `  signalbox members set ben@example.com operator --project payments
   signalbox members set ada@example.com admin --all-projects --json`,
-		ValidArgsFunction: func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
-			if len(args) == 1 {
-				return []string{"viewer", "operator", "admin", "auditor"}, cobra.ShellCompDirectiveNoFileComp
-			}
-			return cli.FirstArg(opts.CompletePeople())(cmd, args, prefix)
-		},
+		ValidArgsFunction: cli.CompleteEach(opts.CompletePeople(), cli.Words("viewer", "operator", "admin", "auditor")),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, path, err := opts.route(cmd)
 			if err != nil {
@@ -105,7 +100,7 @@ removes only the one for all projects. To block a user entirely, use signalbox u
 With single sign-on, their groups decide again at their next sign-in.`,
 		Example: `  signalbox members remove ben@example.com --project payments
   signalbox members remove ada@example.com --all-projects --json`,
-		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
+		ValidArgsFunction: cli.CompleteEach(opts.CompletePeople()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, path, err := opts.route(cmd)
 			if err != nil {

@@ -1,6 +1,7 @@
 package accounts
 
 import (
+	"context"
 	"net/http"
 	"strings"
 
@@ -10,6 +11,8 @@ import (
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
+
+var findPerson = cli.ByName(cli.KindPerson)
 
 // NewPeopleCommand builds `signalbox users`.
 func NewPeopleCommand(opts *cli.Options) *cobra.Command {
@@ -26,11 +29,7 @@ email and password. PERSON is an email, a name, an id or a unique id prefix.`,
 	cmd.AddCommand(newPeopleCreateCommand(opts), newPeopleListCommand(opts), newPeopleShowCommand(opts), offersKeys(newPeoplePasswordCommand(opts)),
 		newPeopleResetCommand(opts), newPeopleRoleCommand(opts), newPeopleDisableCommand(opts), newPeopleEnableCommand(opts),
 		newPeopleLinkCommand(opts), newPeopleUnlinkCommand(opts), newPeopleVerifyCommand(opts),
-		cli.NewSetupsCommand(opts, "PERSON", "a user", "signalbox users setups ben@example.com",
-			func(cmd *cobra.Command, arg string) (*cli.Client, string, error) {
-				c, id, err := opts.Find(cmd.Context(), cli.KindPerson, arg)
-				return c, cli.APIPath("people", id), err
-			}))
+		cli.NewSetupsCommand(opts, "PERSON", "a user", "signalbox users setups ben@example.com", "people", findPerson))
 	return cmd
 }
 
@@ -70,18 +69,14 @@ func newPeopleShowCommand(opts *cli.Options) *cobra.Command {
 		Short: "Show a user",
 		Example: `  signalbox users show ben@example.com
   signalbox users show operator@localhost --json`,
-		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := opts.Find(cmd.Context(), cli.KindPerson, args[0])
-			if err != nil {
-				return err
-			}
+		ValidArgsFunction: cli.CompleteEach(opts.CompletePeople()),
+		RunE: cli.RunOn(opts, findPerson, func(ctx context.Context, c *cli.Client, id string, _ []string) error {
 			var p cli.Record[shape.Person]
-			if err := c.Get(cmd.Context(), cli.APIPath("people", id), nil, &p); err != nil {
+			if err := c.Get(ctx, cli.APIPath("people", id), nil, &p); err != nil {
 				return err
 			}
 			return showPerson(opts, p)
-		},
+		}),
 	}
 }
 
@@ -136,9 +131,8 @@ other users of the machine could see. The admin role can manage everybody's room
 	}
 	cmd.Flags().StringVar(&name, "name", "", "name shown in rooms (default: the email's part before @)")
 	role = "user"
-	cmd.Flags().Var(&cli.OneOf{Into: &role, Words: personRoles}, "role", "guest, user or admin")
+	cli.OneOfVar(cmd, &role, "role", personRoles, "guest, user or admin")
 	cmd.Flags().BoolVar(&withPassword, "password", false, "set a password: prompt for it, or read the first line of stdin")
-	_ = cmd.RegisterFlagCompletionFunc("role", cobra.FixedCompletions(personRoles, cobra.ShellCompDirectiveNoFileComp))
 	opts.AddIfMissing(cmd, func(args []string) cli.Target { return userTarget(opts, args[0]) })
 	return cmd
 }
@@ -155,7 +149,7 @@ func newPeoplePasswordCommand(opts *cli.Options) *cobra.Command {
 It is never an argument, which other users of the machine could see.`,
 		Example: `  signalbox users password ben@example.com
   signalbox users password ben@example.com < ben.password`,
-		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
+		ValidArgsFunction: cli.CompleteEach(opts.CompletePeople()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, id, err := opts.Find(cmd.Context(), cli.KindPerson, args[0])
 			if err != nil {
@@ -169,9 +163,7 @@ It is never an argument, which other users of the machine could see.`,
 			if err := c.Do(cmd.Context(), http.MethodPut, cli.APIPath("people", id, "password"), nil, body, nil); err != nil {
 				return err
 			}
-			if !opts.JSON {
-				opts.Out.Text("password of %s set", cli.OneLine(args[0]))
-			}
+			opts.Out.Tell("password of %s set", cli.OneLine(args[0]))
 			return reviewKeys(opts, cmd, c, id, cli.Doc("person_id", id).With("password_set", true))
 		},
 	}
@@ -185,12 +177,7 @@ func newPeopleRoleCommand(opts *cli.Options) *cobra.Command {
 refused. A user also sees and changes public rooms, and has rooms and agents of their own. An admin manages all of them.`,
 		Example: `  signalbox users role ben@example.com admin
   signalbox users role ben@example.com user --json`,
-		ValidArgsFunction: func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
-			if len(args) == 1 {
-				return personRoles, cobra.ShellCompDirectiveNoFileComp
-			}
-			return cli.FirstArg(opts.CompletePeople())(cmd, args, prefix)
-		},
+		ValidArgsFunction: cli.CompleteEach(opts.CompletePeople(), cli.Words(personRoles...)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return changePerson(opts, cmd, args[0], http.MethodPut, "role", shape.SetUserRole{Role: args[1]})
 		},
@@ -199,7 +186,7 @@ refused. A user also sees and changes public rooms, and has rooms and agents of 
 
 // changePerson asks for a change and shows the person.
 func changePerson(o *cli.Options, cmd *cobra.Command, arg, method, what string, body any) error {
-	c, id, err := o.Find(cmd.Context(), cli.KindPerson, arg)
+	c, id, err := findPerson(cmd.Context(), o, arg)
 	if err != nil {
 		return err
 	}
@@ -226,7 +213,7 @@ change: rotate or revoke any that the disabled user still has.
 		Example: `  signalbox users disable ben@example.com
   signalbox users disable ben@example.com --also-disable notification_channel,schedule
   signalbox users disable ben@example.com --hand-over-to operator@localhost --json`,
-		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
+		ValidArgsFunction: cli.CompleteEach(opts.CompletePeople()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var query shape.HandOverQuery
 			if cmd.Flags().Changed("hand-over-to") {
@@ -260,8 +247,7 @@ change: rotate or revoke any that the disabled user still has.
 		},
 	}
 	offer.Add(cmd)
-	cmd.Flags().StringVar(&heir, "hand-over-to", "", "who gets their agents and registration keys: email, name or id")
-	_ = cmd.RegisterFlagCompletionFunc("hand-over-to", opts.CompletePeople())
+	cli.NameVar(cmd, &heir, "hand-over-to", "who gets their agents and registration keys: email, name or id", opts.CompletePeople())
 	return cmd
 }
 
@@ -271,7 +257,7 @@ func newPeopleEnableCommand(opts *cli.Options) *cobra.Command {
 		Short: "Enable a disabled user and their agents",
 		Example: `  signalbox users enable ben@example.com
   signalbox users enable ben@example.com --json`,
-		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
+		ValidArgsFunction: cli.CompleteEach(opts.CompletePeople()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return changePerson(opts, cmd, args[0], http.MethodPost, "enable", nil)
 		},

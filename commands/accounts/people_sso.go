@@ -19,16 +19,15 @@ func newPeopleLinkCommand(opts *cli.Options) *cobra.Command {
 whoever first signs in with its email address, if the provider has verified that address.`,
 		Example: `  signalbox users link ben@example.com
   signalbox users link ben@example.com --method proxy --subject ben`,
-		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
+		ValidArgsFunction: cli.CompleteEach(opts.CompletePeople()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return changePerson(opts, cmd, args[0], http.MethodPut, "sso", body)
 		},
 	}
 	methods := []string{"oidc", "proxy"}
-	cmd.Flags().Var(&cli.OneOf{Into: &body.Method, Words: methods}, "method", "oidc or proxy (default: oidc, unless only the proxy is configured)")
+	cli.OneOfVar(cmd, &body.Method, "method", methods, "oidc or proxy (default: oidc, unless only the proxy is configured)")
 	cmd.Flags().StringVar(&body.Subject, "subject", "", "the user's id at the provider, or the value of the proxy's header")
 	cmd.Flags().BoolVar(&body.ResetTwoFactor, "reset-two-factor", false, "turn off two-factor authentication, and give the user 15 minutes to set it up")
-	_ = cmd.RegisterFlagCompletionFunc("method", cobra.FixedCompletions(methods, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
 
@@ -39,7 +38,7 @@ func newPeopleUnlinkCommand(opts *cli.Options) *cobra.Command {
 		Long:  `Unlink a user from single sign-on. This ends the sessions that it began and removes the roles that groups gave.`,
 		Example: `  signalbox users unlink ben@example.com
   signalbox users unlink ben@example.com --json`,
-		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
+		ValidArgsFunction: cli.CompleteEach(opts.CompletePeople()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return changePerson(opts, cmd, args[0], http.MethodDelete, "sso", nil)
 		},
@@ -54,7 +53,7 @@ func newPeopleVerifyCommand(opts *cli.Options) *cobra.Command {
 invitations and roles for that address reach them. Until then, PERSON is their name or id.`,
 		Example: `  signalbox users verify Ben ben@example.com
   signalbox users verify Ben ben@example.com --json`,
-		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
+		ValidArgsFunction: cli.CompleteEach(opts.CompletePeople()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if args[1] == "" { // the request would link the account instead
 				return cli.Usagef("EMAIL must not be empty")

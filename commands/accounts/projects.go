@@ -7,7 +7,6 @@ import (
 	"net/http"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
@@ -65,7 +64,7 @@ func newProjectsShowCommand(opts *cli.Options) *cobra.Command {
 		Short: "Show one project",
 		Example: `  signalbox projects show
   signalbox projects show payments --json`,
-		ValidArgsFunction: cli.FirstArg(opts.CompleteProjects),
+		ValidArgsFunction: cli.CompleteEach(opts.CompleteProjects()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 {
 				opts.Project = args[0]
@@ -108,20 +107,11 @@ func (f *projectFlags) add(cmd *cobra.Command) {
 
 // patch has the fields whose flags were given.
 func (f *projectFlags) patch(cmd *cobra.Command) (p shape.ProjectPatch) {
-	cmd.Flags().Visit(func(given *pflag.Flag) {
-		switch given.Name {
-		case "name":
-			p.Name = &f.name
-		case "description":
-			p.Description = bind.Set(&f.description)
-		case "environment":
-			p.Environment = &f.environment
-		case "timezone":
-			p.Timezone = &f.timezone
-		case "retention-days":
-			p.RetentionDays = &f.retentionDays
-		}
-	})
+	if cmd.Flags().Changed("description") {
+		p.Description = bind.Set(&f.description)
+	}
+	p.Name, p.Environment = cli.IfChanged(cmd, "name", f.name), cli.IfChanged(cmd, "environment", f.environment)
+	p.Timezone, p.RetentionDays = cli.IfChanged(cmd, "timezone", f.timezone), cli.IfChanged(cmd, "retention-days", f.retentionDays)
 	return p
 }
 
@@ -156,7 +146,7 @@ func newProjectsUpdateCommand(opts *cli.Options) *cobra.Command {
 		Use:               "update SLUG",
 		Short:             "Change fields of a project",
 		Example:           `  signalbox projects update payments --retention-days 14 --description "Card payments"`,
-		ValidArgsFunction: cli.FirstArg(opts.CompleteProjects),
+		ValidArgsFunction: cli.CompleteEach(opts.CompleteProjects()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			body := flags.patch(cmd)
 			if body == (shape.ProjectPatch{}) {
@@ -186,7 +176,7 @@ func newProjectsArchiveCommand(opts *cli.Options) *cobra.Command {
 		Short: "Archive a project: its agents are refused until it is activated again",
 		Example: `  signalbox projects archive payments-old --yes
   signalbox projects activate payments-old`,
-		ValidArgsFunction: cli.FirstArg(opts.CompleteProjects),
+		ValidArgsFunction: cli.CompleteEach(opts.CompleteProjects()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c := opts.Client()
 			if err := c.Err(); err != nil {

@@ -60,7 +60,6 @@ func newSessionsListCommand(opts *cli.Options) *cobra.Command {
 			},
 		}),
 	}
-	cmd.Flags().StringVar(&person, "person", "", "only this user's: email, name or id")
-	_ = cmd.RegisterFlagCompletionFunc("person", opts.CompletePeople())
+	cli.NameVar(cmd, &person, "person", "only this user's: email, name or id", opts.CompletePeople())
 	return cmd
 }

@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/signal"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -48,7 +46,7 @@ cannot damage it. The command ends when another server has taken over.`,
 			if u.cfg.Backup.LitestreamReplica == "" {
 				return cli.Usagef("backup.litestream_replica is not set; name the server's configuration with --config")
 			}
-			ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGINT, syscall.SIGTERM)
+			ctx, stop := cli.UntilInterrupt(cmd.Context())
 			defer stop()
 			return replicate(ctx, opts, u, program)
 		},

@@ -4,12 +4,9 @@ import (
 	"bufio"
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"os"
-	"os/signal"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -40,7 +37,7 @@ Bench writes real rows. Use a server that you can throw away, or for agents at l
 func interruptible(cmd *cobra.Command) *cobra.Command {
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
+		ctx, stop := cli.UntilInterrupt(cmd.Context())
 		defer stop()
 		context.AfterFunc(ctx, stop)
 		cmd.SetContext(ctx)
@@ -125,10 +122,8 @@ func (b *benchAgents) run(ctx context.Context, opts *cli.Options) (err error) {
 			return err
 		}
 		doc = doc.With("ingest", res)
-		if !opts.JSON {
-			opts.Out.Text("events acknowledged  %d in %.1f s: %.0f/s (%d of them new)", res.Acked, res.Seconds, res.PerSecond, res.Accepted)
-			opts.Out.Text("send to ack          %s", res.Latency)
-		}
+		opts.Out.Tell("events acknowledged  %d in %.1f s: %.0f/s (%d of them new)", res.Acked, res.Seconds, res.PerSecond, res.Accepted)
+		opts.Out.Tell("send to ack          %s", res.Latency)
 	}
 	if b.Commands > 0 {
 		res, err := b.RoundTrips(ctx, pool)
@@ -136,18 +131,16 @@ func (b *benchAgents) run(ctx context.Context, opts *cli.Options) (err error) {
 			return err
 		}
 		doc = doc.With("commands", res)
-		if !opts.JSON {
-			opts.Out.Text("commands             %d issued one after the other", res.Issued)
-			opts.Out.Text("issue to receipt     %s", res.Receipt)
-			opts.Out.Text("issue to result      %s", res.Result)
-		}
+		opts.Out.Tell("commands             %d issued one after the other", res.Issued)
+		opts.Out.Tell("issue to receipt     %s", res.Receipt)
+		opts.Out.Tell("issue to result      %s", res.Result)
 	}
 	return opts.Print(doc, nil)
 }
 
 // openPool mints the agents, or reads those that were given.
 func (b *benchAgents) openPool(ctx context.Context, opts *cli.Options) (*bench.AgentPool, error) {
-	tlsConfig, err := benchTLS(opts)
+	tlsConfig, err := opts.TLSConfig()
 	if err != nil {
 		return nil, err
 	}
@@ -203,21 +196,6 @@ func (b *benchAgents) readEnv(pool *bench.AgentPool, path string) error {
 	return nil
 }
 
-func benchTLS(o *cli.Options) (*tls.Config, error) {
-	file := o.CAFile
-	if file == "" {
-		file = o.Stdio.Getenv("SIGNALBOX_CA_FILE")
-	}
-	if file == "" {
-		return nil, nil
-	}
-	pool, err := cli.ReadAuthorities(file)
-	if err != nil {
-		return nil, err
-	}
-	return &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}, nil
-}
-
 // benchTarget describes the server of c. The flag's value, if given, replaces its address for the simulated peers.
 func benchTarget(o *cli.Options, c *cli.Client, flag, value string) (bench.Target, error) {
 	address := cmp.Or(value, o.FindBrainURL(c))
@@ -228,6 +206,6 @@ func benchTarget(o *cli.Options, c *cli.Client, flag, value string) (bench.Targe
 	if err != nil {
 		return bench.Target{}, cli.Usagef("%s: %w", flag, err)
 	}
-	tlsConfig, err := benchTLS(o)
+	tlsConfig, err := o.TLSConfig()
 	return bench.Target{API: c.Do, URL: base.String(), TLS: tlsConfig, Timeout: c.Timeout}, err
 }

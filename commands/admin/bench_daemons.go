@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -77,8 +76,6 @@ func (b *benchDaemons) check(opts *cli.Options) error {
 		return cli.Usagef("--daemons: must be an even number from 2 to 1000, got %d", b.Daemons)
 	case b.Jobs < 0 || b.Jobs > b.Daemons/2*maxBenchJobs:
 		return cli.Usagef("--jobs: must be 0 to %d for each pair of daemons, got %d", maxBenchJobs, b.Jobs)
-	case b.Duration < 0:
-		return cli.Usagef("--duration: must not be negative")
 	case b.Entries < 0 || b.Entries > 100_000:
 		return cli.Usagef("--entries: must be 0 to 100000, got %d", b.Entries)
 	case b.Files < 0 || b.Files > archive.MaxJobFiles:
@@ -219,7 +216,7 @@ func (b *benchDaemons) newLoad(opts *cli.Options, c *cli.Client) (*bench.DaemonL
 		}
 		token = filepath.Join(cfg.DataDir, server.DaemonTokenFile)
 	}
-	l, err := bench.NewDaemonLoad(&b.DaemonOptions, target, token, cmp.Or(opts.CAFile, opts.Stdio.Getenv("SIGNALBOX_CA_FILE")))
+	l, err := bench.NewDaemonLoad(&b.DaemonOptions, target, token, opts.AuthorityFile())
 	if err != nil {
 		return nil, cli.Usagef("%w", err)
 	}

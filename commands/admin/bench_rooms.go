@@ -68,8 +68,6 @@ func (b *benchRooms) check() error {
 		return cli.Usagef("--receivers: must be 0 to 10000, got %d", b.Receivers)
 	case share(b.Receivers, b.Rooms)+share(b.Senders, b.Rooms) > bench.MaxFounders+bench.MaxInvited:
 		return cli.Usagef("--rooms: a room gets at most %d agents, and these would have more; name more rooms", bench.MaxFounders+bench.MaxInvited)
-	case b.Duration < 0:
-		return cli.Usagef("--duration: must not be negative")
 	case b.Rate < 0:
 		return cli.Usagef("--rate: must not be negative")
 	case b.Size < 1 || b.Size > 16<<10:

@@ -99,7 +99,7 @@ func newConfigShowCommand(opts *cli.Options) *cobra.Command {
 			}
 			entries := config.Show(cfg, origins)
 			return opts.Print(cli.Doc("settings", entries).With("warnings", warningTexts(warnings)), func() error {
-				sayWarnings(opts, warnings)
+				opts.Warn(warningTexts(warnings))
 				opts.Out.Wrote = true
 				return config.WriteShow(opts.Stdio.Out, entries)
 			})
@@ -125,7 +125,7 @@ func newConfigCheckCommand(opts *cli.Options) *cobra.Command {
 				return err
 			}
 			if !opts.JSON {
-				sayWarnings(opts, warnings)
+				opts.Warn(warningTexts(warnings))
 			}
 			doc := cli.Doc("ok", err == nil).With("problems", problemDocs(invalid)).
 				With("warnings", warningTexts(warnings))
@@ -135,9 +135,7 @@ func newConfigCheckCommand(opts *cli.Options) *cobra.Command {
 			if err != nil {
 				return &cli.UsageError{Err: err}
 			}
-			if !opts.JSON {
-				opts.Out.Text("the configuration is valid")
-			}
+			opts.Out.Tell("the configuration is valid")
 			return nil
 		},
 	}
@@ -167,12 +165,6 @@ func warningTexts(warnings []config.Warning) []string {
 		texts = append(texts, w.String())
 	}
 	return texts
-}
-
-func sayWarnings(o *cli.Options, warnings []config.Warning) {
-	for _, w := range warnings {
-		o.Out.Say("warning: %s", w)
-	}
 }
 
 func newConfigInitCommand(opts *cli.Options) *cobra.Command {

@@ -82,9 +82,7 @@ func showCheck(o *cli.Options, r shape.Check) error {
 		e.Hint = "stop the server and restore a backup with `signalbox restore FILE`; the damaged database is kept"
 		return e
 	}
-	if !o.JSON {
-		o.Out.Text("the database is intact (schema %d, %.1f s)", r.SchemaVersion, r.Seconds)
-	}
+	o.Out.Tell("the database is intact (schema %d, %.1f s)", r.SchemaVersion, r.Seconds)
 	return nil
 }
 

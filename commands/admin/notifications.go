@@ -81,17 +81,13 @@ func newNotificationsShowCommand(opts *cli.Options) *cobra.Command {
 		Long:  "Show one notification, named by its id or a unique id prefix.",
 		Example: `  signalbox notifications show 4f1c
   signalbox notifications show 4f1c --json`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			s, id, err := ResolveNotification(cmd.Context(), opts, args[0])
-			if err != nil {
-				return err
-			}
+		RunE: cli.RunOn(opts, ResolveNotification, func(ctx context.Context, s *cli.Scope, id string, _ []string) error {
 			var n cli.Record[shape.NotificationDetail]
-			if err := s.Get(cmd.Context(), s.Path("notifications", id), nil, &n); err != nil {
+			if err := s.Get(ctx, s.Path("notifications", id), nil, &n); err != nil {
 				return err
 			}
 			return showNotification(opts, n)
-		},
+		}),
 	}
 }
 
@@ -119,17 +115,13 @@ func newNotificationsRetryCommand(opts *cli.Options) *cobra.Command {
 		Long:  `Send a dead notification again, with a fresh set of attempts. It keeps its id, so a receiver can detect duplicates.`,
 		Example: `  signalbox notifications retry 4f1c
   signalbox notifications retry 4f1c --json`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			s, id, err := ResolveNotification(cmd.Context(), opts, args[0])
-			if err != nil {
-				return err
-			}
+		RunE: cli.RunOn(opts, ResolveNotification, func(ctx context.Context, s *cli.Scope, id string, _ []string) error {
 			var n cli.Record[shape.NotificationDetail]
-			if err := s.Post(cmd.Context(), s.Path("notifications", id, "retry"), nil, &n); err != nil {
+			if err := s.Post(ctx, s.Path("notifications", id, "retry"), nil, &n); err != nil {
 				return err
 			}
 			return showNotification(opts, n)
-		},
+		}),
 	}
 }
 
@@ -141,18 +133,14 @@ func newNotificationsTestCommand(opts *cli.Options) *cobra.Command {
 It exits with 1 when the message was not accepted.`,
 		Example: `  signalbox notifications test ops
   signalbox notifications test ops --json`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			s, c, err := ResolveChannel(cmd.Context(), opts, args[0])
-			if err != nil {
-				return err
-			}
+		RunE: cli.RunOn(opts, ResolveChannel, func(ctx context.Context, s *cli.Scope, c cli.Record[shape.MadeChannel], _ []string) error {
 			var n cli.Record[shape.NotificationDetail]
 			patient := *s.Client
 			patient.Timeout += notifysend.MaxExtraTime // the server ends the attempt, and says why
-			if err := patient.Post(cmd.Context(), s.Path("notifications", "channels", c.V.ID, "test"), nil, &n); err != nil {
+			if err := patient.Post(ctx, s.Path("notifications", "channels", c.V.ID, "test"), nil, &n); err != nil {
 				return err
 			}
-			err = opts.Print(cli.Doc("notification", n), func() error {
+			err := opts.Print(cli.Doc("notification", n), func() error {
 				if n.V.State == "delivered" {
 					opts.Out.Text("the message was accepted by %s", cli.OneLine(c.V.Target))
 				}
@@ -165,7 +153,7 @@ It exits with 1 when the message was not accepted.`,
 				return cli.Exitf(cli.ExitFailed, "the message was not accepted: %s", cli.Text(n.V.LastError))
 			}
 			return nil
-		},
+		}),
 	}
 }
 

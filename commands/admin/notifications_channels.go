@@ -137,8 +137,7 @@ A project's first channel gets everything that needs attention, in all projects 
 			return err
 		},
 	}
-	cmd.Flags().Var(&cli.OneOf{Into: &kind, Words: channelKinds}, "kind", strings.Join(channelKinds, ", "))
-	_ = cmd.RegisterFlagCompletionFunc("kind", cobra.FixedCompletions(channelKinds, cobra.ShellCompDirectiveNoFileComp))
+	cli.OneOfVar(cmd, &kind, "kind", channelKinds, strings.Join(channelKinds, ", "))
 	cmd.Flags().BoolVar(&off, "disabled", false, "create it disabled")
 	cmd.Flags().BoolVar(&noRule, "no-default-rule", false, "do not send a project's first channel everything that needs attention")
 	f.add(cmd)
@@ -149,9 +148,7 @@ A project's first channel gets everything that needs attention, in all projects 
 
 // showChannel tells of a channel that was made or changed. A minted secret alone goes to stdout.
 func showChannel(o *cli.Options, c cli.Record[shape.MadeChannel], what string) error {
-	for _, w := range c.V.Warnings {
-		o.Out.Say("warning: %s", w)
-	}
+	o.Warn(c.V.Warnings)
 	return o.Print(cli.Doc("channel", c), func() error {
 		if secret := cli.Text(c.V.SigningSecret); secret != "" {
 			o.Out.Text("%s", secret)
@@ -216,18 +213,14 @@ func newChannelsSwitchCommand(opts *cli.Options, verb string, on bool) *cobra.Co
 		Short: short,
 		Example: fmt.Sprintf("  signalbox notifications channels %[1]s ops\n  signalbox notifications channels %[1]s ops --json",
 			verb),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			s, c, err := ResolveChannel(cmd.Context(), opts, args[0])
-			if err != nil {
-				return err
-			}
+		RunE: cli.RunOn(opts, ResolveChannel, func(ctx context.Context, s *cli.Scope, c cli.Record[shape.MadeChannel], _ []string) error {
 			var out cli.Record[shape.MadeChannel]
-			if err := s.Do(cmd.Context(), http.MethodPatch, s.Path("notifications", "channels", c.V.ID), nil,
+			if err := s.Do(ctx, http.MethodPatch, s.Path("notifications", "channels", c.V.ID), nil,
 				shape.ChannelPatch{IsEnabled: &on}, &out); err != nil {
 				return err
 			}
 			return showChannel(opts, out, cli.EnabledText(on))
-		},
+		}),
 	}
 }
 
@@ -237,14 +230,10 @@ func newChannelsDeleteCommand(opts *cli.Options) *cobra.Command {
 		Use:     "delete CHANNEL",
 		Short:   "Delete a channel with its notifications and its default rule",
 		Example: "  signalbox notifications channels delete ops --yes",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			s, c, err := ResolveChannel(cmd.Context(), opts, args[0])
-			if err != nil {
-				return err
-			}
-			return deleteNamed(cmd.Context(), opts, s, &confirm, "channel", "channels", c.V.ID, c.V.Name,
+		RunE: cli.RunOn(opts, ResolveChannel, func(ctx context.Context, s *cli.Scope, c cli.Record[shape.MadeChannel], _ []string) error {
+			return deleteNamed(ctx, opts, s, &confirm, "channel", "channels", c.V.ID, c.V.Name,
 				" Its sent and pending notifications are deleted too.")
-		},
+		}),
 	}
 	confirm.Add(cmd)
 	return cmd

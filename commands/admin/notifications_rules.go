@@ -97,8 +97,7 @@ type ruleFlags struct {
 }
 
 func (f *ruleFlags) add(cmd *cobra.Command) {
-	cmd.Flags().Var(&cli.OneOf{Into: &f.trigger, Words: notificationTriggers}, "trigger", strings.Join(notificationTriggers, ", "))
-	_ = cmd.RegisterFlagCompletionFunc("trigger", cobra.FixedCompletions(notificationTriggers, cobra.ShellCompDirectiveNoFileComp))
+	cli.OneOfVar(cmd, &f.trigger, "trigger", notificationTriggers, strings.Join(notificationTriggers, ", "))
 	cmd.Flags().StringVar(&f.pattern, "pattern", "", "only matching names, with * and ?: of tasks, agents, schedules, actions, or for system_trouble "+
 		strings.Join(condition.Patterns(), ", "))
 	cli.DurationVar(cmd.Flags(), &f.group, "group", 5*time.Minute, "group repeats into one message per this interval, 10s to 24h")
@@ -271,13 +270,9 @@ func newRulesSwitchCommand(opts *cli.Options, verb string, on bool) *cobra.Comma
 		Use:     verb + " RULE",
 		Short:   short,
 		Example: fmt.Sprintf("  signalbox notifications rules %[1]s agents\n  signalbox notifications rules %[1]s agents --json", verb),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			s, r, err := theRule(cmd.Context(), opts, args[0])
-			if err != nil {
-				return err
-			}
-			return patchRule(cmd.Context(), opts, s, r.V.ID, &shape.NotificationRulePatch{IsEnabled: &on}, cli.EnabledText(on))
-		},
+		RunE: cli.RunOn(opts, theRule, func(ctx context.Context, s *cli.Scope, r cli.Record[shape.Rule], _ []string) error {
+			return patchRule(ctx, opts, s, r.V.ID, &shape.NotificationRulePatch{IsEnabled: &on}, cli.EnabledText(on))
+		}),
 	}
 }
 
@@ -287,13 +282,9 @@ func newRulesDeleteCommand(opts *cli.Options) *cobra.Command {
 		Use:     "delete RULE",
 		Short:   "Delete a rule; its notifications stay listed",
 		Example: "  signalbox notifications rules delete agents --yes",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			s, r, err := theRule(cmd.Context(), opts, args[0])
-			if err != nil {
-				return err
-			}
-			return deleteNamed(cmd.Context(), opts, s, &confirm, "rule", "rules", r.V.ID, r.V.Name, "")
-		},
+		RunE: cli.RunOn(opts, theRule, func(ctx context.Context, s *cli.Scope, r cli.Record[shape.Rule], _ []string) error {
+			return deleteNamed(ctx, opts, s, &confirm, "rule", "rules", r.V.ID, r.V.Name, "")
+		}),
 	}
 	confirm.Add(cmd)
 	return cmd

@@ -172,9 +172,7 @@ func sayHowToStart(o *cli.Options, plan rebuild.Options, settings map[string]str
 		start += " --config " + cli.ShellQuote(plan.Config)
 	}
 	cfg, _, warnings, err := config.Load(sources)
-	for _, w := range warnings {
-		o.Out.Say("warning: %s", w)
-	}
+	o.Warn(warningTexts(warnings))
 	if err != nil {
 		o.Out.Say("warning: correct %s before you start: %v", plan.Config, err)
 	} else if s := cfg.Secret.Secret; !s.IsZero() && s.Reveal() != settings["secret.secret"] {

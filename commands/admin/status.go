@@ -175,7 +175,7 @@ func askReady(o *cli.Options, cmd *cobra.Command) (readyAnswer, error) {
 	if addressErr != nil {
 		return answer, err
 	}
-	if cfg, err := o.LocalConfig(); err == nil && o.CAFile == "" && o.Stdio.Getenv("SIGNALBOX_CA_FILE") == "" {
+	if cfg, err := o.LocalConfig(); err == nil && o.AuthorityFile() == "" {
 		if bundle := server.AuthorityPlace(cfg).Path(certs.BundleFile); cli.Exists(bundle) {
 			o.CAFile = bundle
 		}

@@ -43,7 +43,7 @@ each item, a few at a time for each daemon. A batch is named by its id or a uniq
 // batchCommand is a command about the batch of its first argument. flags are those of its example.
 func batchCommand(o *cli.Options, use, short, flags string,
 	run func(context.Context, *cli.Client, cli.Record[shape.Batch], []string) error) *cobra.Command {
-	cmd := &cobra.Command{Use: use, Short: short, ValidArgsFunction: completeEach(completeBatches(o)),
+	cmd := &cobra.Command{Use: use, Short: short, ValidArgsFunction: cli.CompleteEach(completeBatches(o)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if args[0] == "" {
 				return cli.Usagef("BATCH: is empty")
@@ -285,13 +285,13 @@ func newBatchesLimitCommand(opts *cli.Options) *cobra.Command {
 		Long: `Set how many jobs a daemon may run before the queue waits: 0 to 32, initially 2. Jobs started individually count,
 but are never held back. With 0 the queue starts nothing that needs this daemon.`,
 		Example:           "  signalbox batches limit attic 1\n  signalbox batches limit nas 4 --json",
-		ValidArgsFunction: completeEach(completeDaemons(opts)),
+		ValidArgsFunction: cli.CompleteEach(completeDaemons(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			jobs, err := strconv.Atoi(args[1])
 			if err != nil {
 				return cli.Usagef("JOBS: must be a number from 0 to %d, got %q", batch.MaxLimit, args[1])
 			}
-			c, daemon, err := Find(cmd.Context(), opts, KindDaemon, args[0])
+			c, daemon, err := findDaemon(cmd.Context(), opts, args[0])
 			if err != nil {
 				return err
 			}

@@ -77,7 +77,7 @@ Each resource is checked as for a single job, and one preview summarizes space a
 confirm, or with --yes. Resources with conflicts are left out. A resource must match all selection flags, and any one value of
 a repeated flag.`,
 		Example:           fmt.Sprintf("  signalbox batches %[1]s %[2]s --dry-run\n  signalbox batches %[1]s %[2]s --yes --watch --json", operation, kind.example),
-		ValidArgsFunction: completeEach(slices.Repeat([]cobra.CompletionFunc{completeDaemons(opts)}, words)...),
+		ValidArgsFunction: cli.CompleteEach(slices.Repeat([]cobra.CompletionFunc{completeDaemons(opts)}, words)...),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("names-file") {
 				names, err := readNames(opts, namesFile)
@@ -238,9 +238,7 @@ func startBatch(ctx context.Context, o *cli.Options, c *cli.Client, run *batchRu
 	if err := c.Post(ctx, cli.APIPath("batches", b.V.ID, "start"), shape.NoFields{}, &b); err != nil {
 		return err
 	}
-	if !o.JSON {
-		o.Out.Text("batch %s is queued", b.V.ID)
-	}
+	o.Out.Tell("batch %s is queued", b.V.ID)
 	if run.watch {
 		return watchBatch(ctx, o, c, b)
 	}

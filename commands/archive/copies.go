@@ -127,12 +127,11 @@ a new one. A missing inventory is requested automatically.`,
 	view.add(cmd)
 	f.AddLimit(cmd)
 	f.AddCursor(cmd, "continue from this cursor of an earlier list")
-	cmd.Flags().StringVar(&daemon, "daemon", "", "only content with a copy at this daemon")
+	cli.NameVar(cmd, &daemon, "daemon", "only content with a copy at this daemon", completeDaemons(opts))
 	cmd.Flags().StringSliceVar(&verdicts, "verdict", nil, "only these: "+strings.Join(verdictLabels(), ", "))
 	cmd.Flags().BoolVar(&unsafe, "unsafe", false, "only what is not safe, kept or still downloading")
 	cmd.Flags().BoolVar(&missing, "missing", false, "only content with a copy that is gone, lacks files or is unlisted")
-	_ = cmd.RegisterFlagCompletionFunc("daemon", completeDaemons(opts))
-	_ = cmd.RegisterFlagCompletionFunc("verdict", cobra.FixedCompletions(verdictLabels(), cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("verdict", cli.Words(verdictLabels()...))
 	return cmd
 }
 

@@ -23,7 +23,7 @@ func newCopiesAcceptCommand(opts *cli.Options) *cobra.Command {
 sizes and modification times. No file is changed, but the alert ends, and the next refresh replaces these files in the other copies.`,
 		Example: `  signalbox copies accept music
   signalbox copies accept music --daemon box --yes --json`,
-		ValidArgsFunction: completeEach(completeContent(opts)),
+		ValidArgsFunction: cli.CompleteEach(completeContent(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
 			c := opts.Client()
@@ -55,8 +55,7 @@ sizes and modification times. No file is changed, but the alert ends, and the ne
 		},
 	}
 	confirm.Add(cmd)
-	cmd.Flags().StringVar(&daemon, "daemon", "", "the daemon with the corrupt copy, if several have one")
-	_ = cmd.RegisterFlagCompletionFunc("daemon", completeDaemons(opts))
+	cli.NameVar(cmd, &daemon, "daemon", "the daemon with the corrupt copy, if several have one", completeDaemons(opts))
 	return cmd
 }
 

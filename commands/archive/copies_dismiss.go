@@ -24,7 +24,7 @@ func newCopiesDismissCommand(opts *cli.Options) *cobra.Command {
 without another copy leaves the list, and is listed again if it comes back.`,
 		Example: `  signalbox copies dismiss holiday
   signalbox copies dismiss --all --yes --json`,
-		ValidArgsFunction: completeEach(completeContent(opts)),
+		ValidArgsFunction: cli.CompleteEach(completeContent(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if all == (len(args) == 1) {
 				return cli.Usagef("name the content or pass --all, but not both")

@@ -34,7 +34,7 @@ periodically from then on. --all rescans the daemons and scrubs everything.`,
 		Example: `  signalbox copies scrub holiday --watch
   signalbox copies scrub holiday --daemon attic --json
   signalbox copies scrub --all --daemon attic --in-hours`,
-		ValidArgsFunction: completeEach(completeContent(opts)),
+		ValidArgsFunction: cli.CompleteEach(completeContent(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case all == (len(args) == 1):
@@ -87,17 +87,16 @@ periodically from then on. --all rescans the daemons and scrubs everything.`,
 			})
 		},
 	}
-	cmd.Flags().StringVar(&daemon, "daemon", "", "only the copy at this daemon")
+	cli.NameVar(cmd, &daemon, "daemon", "only the copy at this daemon", completeDaemons(opts))
 	cmd.Flags().BoolVar(&all, "all", false, "every copy of all content")
 	cmd.Flags().BoolVar(&inHours, "in-hours", false, "with --all: read only within archive.scrub_hours")
 	cmd.Flags().BoolVar(&watch, "watch", false, "wait for the result; the exit code is 1 for corrupt or missing files, 8 if a scrub is stuck")
-	_ = cmd.RegisterFlagCompletionFunc("daemon", completeDaemons(opts))
 	return cmd
 }
 
 // withoutReplaced leaves out content whose copies are all being hashed as other content. Just after a refresh, a folder is listed as both.
 func withoutReplaced(found []cli.Record[shape.Content]) []cli.Record[shape.Content] {
-	return cli.Keep(found, len(found), func(c shape.Content) bool {
+	return cli.Keep(found, func(c shape.Content) bool {
 		stays := func(x shape.Copy) bool {
 			return !slices.ContainsFunc(found, func(other cli.Record[shape.Content]) bool {
 				a := other.V.AbsenceOf(x)
@@ -248,7 +247,7 @@ against the recorded digests first. The corrupt files move to the trash and stay
 is verified afterwards.` + confirmLong,
 		Example: `  signalbox copies repair holiday
   signalbox copies repair holiday --daemon attic --from nas --yes --watch --json`,
-		ValidArgsFunction: completeEach(completeContent(opts)),
+		ValidArgsFunction: cli.CompleteEach(completeContent(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return plan(cmd.Context(), opts, p, false, func(ctx context.Context, c *cli.Client) (*jobRequest, error) {
 				id, err := OptionalID(ctx, c, KindDaemon, daemon)
@@ -272,10 +271,8 @@ is verified afterwards.` + confirmLong,
 			})
 		},
 	}
-	cmd.Flags().StringVar(&daemon, "daemon", "", "the daemon with the corrupt copy, if several have one")
-	cmd.Flags().StringVar(&from, "from", "", "the daemon to repair from (default: the one with the most recently verified copy)")
-	_ = cmd.RegisterFlagCompletionFunc("daemon", completeDaemons(opts))
-	_ = cmd.RegisterFlagCompletionFunc("from", completeDaemons(opts))
+	cli.NameVar(cmd, &daemon, "daemon", "the daemon with the corrupt copy, if several have one", completeDaemons(opts))
+	cli.NameVar(cmd, &from, "from", "the daemon to repair from (default: the one with the most recently verified copy)", completeDaemons(opts))
 	p.addCommon(cmd, false)
 	return cmd
 }

@@ -25,7 +25,7 @@ func newCopiesShowCommand(opts *cli.Options) *cobra.Command {
 		Short: "Show the copies of one piece of content, what they share, and the files that scrubs found changed",
 		Example: `  signalbox copies show holiday
   signalbox copies show tree:4685f626aff9 --check --json`,
-		ValidArgsFunction: completeEach(completeContent(opts)),
+		ValidArgsFunction: cli.CompleteEach(completeContent(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			query, err := view.query()
 			if err != nil {
@@ -77,10 +77,10 @@ func matchingContent(ctx context.Context, c *cli.Client, arg string, query shape
 	if err != nil {
 		return nil, err
 	}
-	if exact := cli.Keep(found, len(found), func(c shape.Content) bool { return c.Name == arg }); len(exact) > 0 {
+	if exact := cli.Keep(found, func(c shape.Content) bool { return c.Name == arg }); len(exact) > 0 {
 		found = exact
 	}
-	if likely := cli.Keep(found, len(found), func(c shape.Content) bool { return meant != nil && meant(c) }); len(likely) > 0 {
+	if likely := cli.Keep(found, func(c shape.Content) bool { return meant != nil && meant(c) }); len(likely) > 0 {
 		found = likely
 	}
 	return found, nil

@@ -58,22 +58,18 @@ func newDaemonsShowCommand(opts *cli.Options) *cobra.Command {
 		Short: "Show a daemon's capabilities, storage, inventory age and open alerts",
 		Example: `  signalbox daemons show nas
   signalbox daemons show 5d0c --json`,
-		ValidArgsFunction: completeEach(completeDaemons(opts)),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, daemon, err := Find(cmd.Context(), opts, KindDaemon, args[0])
-			if err != nil {
-				return err
-			}
+		ValidArgsFunction: cli.CompleteEach(completeDaemons(opts)),
+		RunE: cli.RunOn(opts, findDaemon, func(ctx context.Context, c *cli.Client, daemon shape.Named, _ []string) error {
 			var d cli.Record[shape.DaemonDetail]
-			if err := c.Get(cmd.Context(), cli.APIPath("daemons", daemon.ID), nil, &d); err != nil {
+			if err := c.Get(ctx, cli.APIPath("daemons", daemon.ID), nil, &d); err != nil {
 				return err
 			}
-			return opts.Print(cli.Doc("daemon", d), func() error { return showDaemon(opts, &d.V) })
-		},
+			return opts.Print(cli.Doc("daemon", d), func() error { return showDaemon(opts, d.V) })
+		}),
 	}
 }
 
-func showDaemon(o *cli.Options, d *shape.DaemonDetail) error {
+func showDaemon(o *cli.Options, d shape.DaemonDetail) error {
 	skew := ""
 	if d.ClockSkewMS >= 1000 || d.ClockSkewMS <= -1000 {
 		skew = fmt.Sprintf("%+.1fs", float64(d.ClockSkewMS)/1000)
@@ -152,21 +148,17 @@ func newDaemonsForgetCommand(opts *cli.Options) *cobra.Command {
 The daemon is refused from then on. Since it still has the token, every new daemon then needs "daemons invite" or "daemons admit".`,
 		Example: `  signalbox daemons forget old-nas --yes
   signalbox daemons forget 5d0c --yes --json`,
-		ValidArgsFunction: completeEach(completeDaemons(opts)),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, daemon, err := Find(cmd.Context(), opts, KindDaemon, args[0])
-			if err != nil {
-				return err
-			}
+		ValidArgsFunction: cli.CompleteEach(completeDaemons(opts)),
+		RunE: cli.RunOn(opts, findDaemon, func(ctx context.Context, c *cli.Client, daemon shape.Named, _ []string) error {
 			if err := confirm.Ask(opts, fmt.Sprintf("Forget daemon %s and its inventory?", daemon.Name)); err != nil {
 				return err
 			}
-			if err := c.Do(cmd.Context(), http.MethodDelete, cli.APIPath("daemons", daemon.ID), nil, nil, nil); err != nil {
+			if err := c.Do(ctx, http.MethodDelete, cli.APIPath("daemons", daemon.ID), nil, nil, nil); err != nil {
 				return err
 			}
 			doc := cli.Doc("daemon_id", daemon.ID).With("forgotten", true)
 			return opts.Print(doc, opts.Out.Line("daemon %s forgotten", cli.OneLine(daemon.Name)))
-		},
+		}),
 	}
 	confirm.Add(cmd)
 	return cmd

@@ -83,12 +83,16 @@ func resolveInArchive(ctx context.Context, c *cli.Client, query shape.ArchiveRes
 	return answer, err
 }
 
-// Find makes the client and resolves one argument.
-func Find(ctx context.Context, o *cli.Options, kind, arg string) (*cli.Client, shape.Named, error) {
-	c := o.Client()
-	n, err := findNamed(ctx, c, kind, arg)
-	return c, n, err
+// ByName finds one of a kind.
+func ByName(kind string) cli.Finder[*cli.Client, shape.Named] {
+	return func(ctx context.Context, o *cli.Options, arg string) (*cli.Client, shape.Named, error) {
+		c := o.Client()
+		n, err := findNamed(ctx, c, kind, arg)
+		return c, n, err
+	}
 }
+
+var findDaemon, findRoute, findJobID = ByName(KindDaemon), ByName(KindRoute), ByName(KindJob)
 
 // hintReading is for content that is not listed although it is there.
 const hintReading = "content without a torrent is listed once its daemon has read it; `signalbox daemon status --config FILE` on that machine shows what is being read"
@@ -185,17 +189,17 @@ func faultExit(e *shape.ArchiveError, format string, args ...any) *cli.ExitError
 }
 
 func completeDaemons(o *cli.Options) cobra.CompletionFunc {
-	return o.CompleteFrom("/daemons", func(r cli.Record[cli.Completable]) (string, string) { return r.V.Name, r.V.State })
+	return o.CompleteFrom("/daemons", func(r cli.Completable) (string, string) { return r.Name, r.State })
 }
 
 func completeRoutes(o *cli.Options) cobra.CompletionFunc {
-	return o.CompleteFrom("/routes", func(r cli.Record[cli.Completable]) (string, string) { return r.V.Name, r.V.State })
+	return o.CompleteFrom("/routes", func(r cli.Completable) (string, string) { return r.Name, r.State })
 }
 
 // completeFromList offers the word of each row that begins with the prefix. An error offers nothing.
 func completeFromList[T any](cmd *cobra.Command, o *cli.Options, path string, query url.Values, prefix string,
 	offer func(T) (word, about string)) (words []string, _ cobra.ShellCompDirective) {
-	ctx, cancel := context.WithTimeout(cli.ContextOf(cmd), cli.CompletionTimeout)
+	ctx, cancel := context.WithTimeout(cmd.Context(), cli.CompletionTimeout)
 	defer cancel()
 	rows, _, _ := cli.List[T](ctx, o.Client(), path, query, 100)
 	for _, r := range rows {
@@ -208,7 +212,7 @@ func completeFromList[T any](cmd *cobra.Command, o *cli.Options, path string, qu
 
 // completeJobs completes the first argument with the ids of the jobs that the query selects.
 func completeJobs(o *cli.Options, query shape.JobsQuery) cobra.CompletionFunc {
-	return completeEach(func(cmd *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
+	return cli.CompleteEach(func(cmd *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
 		return completeFromList(cmd, o, "/jobs", bind.Values(query), prefix,
 			func(j shape.Job) (string, string) { return j.ID, j.Operation + " " + j.Title + ", " + j.State })
 	})
@@ -217,26 +221,16 @@ func completeJobs(o *cli.Options, query shape.JobsQuery) cobra.CompletionFunc {
 // completeResources completes names of resources of the daemon that the first argument names.
 func completeResources(o *cli.Options) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
-		ctx, cancel := context.WithTimeout(cli.ContextOf(cmd), cli.CompletionTimeout)
+		ctx, cancel := context.WithTimeout(cmd.Context(), cli.CompletionTimeout)
 		defer cancel()
 		if len(args) == 0 {
 			return completeDaemons(o)(cmd, args, prefix)
 		}
-		_, daemon, err := Find(ctx, o, KindDaemon, args[0])
+		_, daemon, err := findDaemon(ctx, o, args[0])
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 		return completeFromList(cmd, o, cli.APIPath("daemons", daemon.ID, "resources"), bind.Values(shape.ResourcesQuery{Text: prefix}), prefix,
 			func(r shape.Resource) (string, string) { return r.Name, SizeText(r.LogicalBytes) })
-	}
-}
-
-// completeEach completes each argument by its own completion.
-func completeEach(each ...cobra.CompletionFunc) cobra.CompletionFunc {
-	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
-		if len(args) >= len(each) || each[len(args)] == nil {
-			return nil, cobra.ShellCompDirectiveNoFileComp
-		}
-		return each[len(args)](cmd, args, prefix)
 	}
 }

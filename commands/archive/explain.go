@@ -66,9 +66,5 @@ func showExplanation(o *cli.Options, e *shape.ArchiveExplanation, commands []sha
 				cli.Text(d.Reason)))
 		}
 	}
-	if len(rows) == 0 {
-		return nil
-	}
-	o.Out.Text("\nDeliveries:")
-	return o.Out.Table([]string{"COMMAND", "WHAT", "DAEMON", "STATE", "ATTEMPT", "GENERATION", "OUTCOME", "SENT", "ACKED", "REASON"}, rows)
+	return o.Out.Titled("Deliveries:", []string{"COMMAND", "WHAT", "DAEMON", "STATE", "ATTEMPT", "GENERATION", "OUTCOME", "SENT", "ACKED", "REASON"}, rows)
 }

@@ -70,13 +70,13 @@ func newInventoryResourcesCommand(opts *cli.Options) *cobra.Command {
 		Example: `  signalbox inventory resources nas
   signalbox inventory resources nas ubuntu --rescan
   signalbox inventory resources nas --absent --json`,
-		ValidArgsFunction: completeEach(completeDaemons(opts)),
+		ValidArgsFunction: cli.CompleteEach(completeDaemons(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := f.CheckLimit(); err != nil {
 				return err
 			}
 			ctx := cmd.Context()
-			c, daemon, err := Find(ctx, opts, KindDaemon, args[0])
+			c, daemon, err := findDaemon(ctx, opts, args[0])
 			if err != nil {
 				return err
 			}
@@ -231,10 +231,10 @@ func newInventoryStorageCommand(opts *cli.Options) *cobra.Command {
 		Short: "List the directories that a daemon works in, with their free space",
 		Example: `  signalbox inventory storage nas
   signalbox inventory storage nas --rescan --json`,
-		ValidArgsFunction: completeEach(completeDaemons(opts)),
+		ValidArgsFunction: cli.CompleteEach(completeDaemons(opts)),
 		RunE: cli.RunList(opts, cli.Listing[shape.Storage]{
 			Fetch: func(cmd *cobra.Command, args []string) (*cli.Page[shape.Storage], error) {
-				c, daemon, err := Find(cmd.Context(), opts, KindDaemon, args[0])
+				c, daemon, err := findDaemon(cmd.Context(), opts, args[0])
 				if err != nil {
 					return nil, err
 				}

@@ -30,13 +30,13 @@ The number before a file is its index, which --indices of jobs takes. Unusual en
 are not plain text, links that point outside, and what cannot be transferred, such as sockets and unreadable files.`,
 		Example: `  signalbox inventory tree nas ubuntu-24.04
   signalbox inventory tree nas ubuntu-24.04 --rescan --json`,
-		ValidArgsFunction: completeEach(completeResources(opts), completeResources(opts)),
+		ValidArgsFunction: cli.CompleteEach(completeResources(opts), completeResources(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if limit < 1 {
 				return cli.Usagef("--limit: must be at least 1, got %d", limit)
 			}
 			ctx := cmd.Context()
-			c, daemon, err := Find(ctx, opts, KindDaemon, args[0])
+			c, daemon, err := findDaemon(ctx, opts, args[0])
 			if err != nil {
 				return err
 			}
@@ -80,9 +80,8 @@ are not plain text, links that point outside, and what cannot be transferred, su
 	}
 	fresh.add(cmd)
 	selections := []string{"files", "noted", "all"}
-	cmd.Flags().Var(&cli.OneOf{Into: &entries, Words: selections}, "entries",
+	cli.OneOfVar(cmd, &entries, "entries", selections,
 		"what to list: files (the default), noted (unusual entries only), all (directories too)")
-	_ = cmd.RegisterFlagCompletionFunc("entries", cobra.FixedCompletions(selections, cobra.ShellCompDirectiveNoFileComp))
 	cmd.Flags().IntVar(&limit, "limit", 1000, "maximum number of files; pages are fetched as needed")
 	return cmd
 }

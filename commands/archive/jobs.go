@@ -82,10 +82,8 @@ func newJobsListCommand(opts *cli.Options) *cobra.Command {
 	f.AddLimit(cmd)
 	f.AddCursor(cmd, "continue from this cursor of an earlier list")
 	cmd.Flags().BoolVar(&open, "open", false, "only jobs that have not ended")
-	cmd.Flags().StringVar(&daemon, "daemon", "", "only jobs of this daemon: name, id or unique id prefix")
-	cmd.Flags().Var(&cli.OneOf{Into: &operation, Words: jobOperations}, "operation", "only "+strings.Join(jobOperations, ", "))
-	_ = cmd.RegisterFlagCompletionFunc("daemon", completeDaemons(opts))
-	_ = cmd.RegisterFlagCompletionFunc("operation", cobra.FixedCompletions(jobOperations, cobra.ShellCompDirectiveNoFileComp))
+	cli.NameVar(cmd, &daemon, "daemon", "only jobs of this daemon: name, id or unique id prefix", completeDaemons(opts))
+	cli.OneOfVar(cmd, &operation, "operation", jobOperations, "only "+strings.Join(jobOperations, ", "))
 	return cmd
 }
 
@@ -200,13 +198,9 @@ func newJobsExplainCommand(opts *cli.Options) *cobra.Command {
 		Example: `  signalbox jobs explain 0193a2b4c5d6
   signalbox jobs explain 0193a2b4c5d6 --json`,
 		ValidArgsFunction: completeJobs(opts, shape.JobsQuery{Open: true}),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := Find(cmd.Context(), opts, KindJob, args[0])
-			if err != nil {
-				return err
-			}
-			return ExplainJob(cmd.Context(), opts, c, id.ID)
-		},
+		RunE: cli.RunOn(opts, findJobID, func(ctx context.Context, c *cli.Client, id shape.Named, _ []string) error {
+			return ExplainJob(ctx, opts, c, id.ID)
+		}),
 	}
 }
 
@@ -231,7 +225,7 @@ func decideJob(ctx context.Context, o *cli.Options, c *cli.Client, id, verb stri
 // FindJob reads the job that an argument names.
 func FindJob(ctx context.Context, o *cli.Options, arg string) (*cli.Client, cli.Record[shape.JobDetail], error) {
 	var j cli.Record[shape.JobDetail]
-	c, id, err := Find(ctx, o, KindJob, arg)
+	c, id, err := findJobID(ctx, o, arg)
 	if err == nil {
 		err = c.Get(ctx, cli.APIPath("jobs", id.ID), nil, &j)
 	}
@@ -254,19 +248,15 @@ or restored from the trash. Any other job that is committed cannot be cancelled;
 		Example: `  signalbox jobs cancel 0193a2b4c5d6 --reason 'wrong target' --yes
   signalbox jobs cancel 0193a2b4c5d6 --yes --json`,
 		ValidArgsFunction: completeJobs(opts, shape.JobsQuery{Open: true}),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, j, err := FindJob(cmd.Context(), opts, args[0])
-			if err != nil {
-				return err
-			}
+		RunE: cli.RunOn(opts, FindJob, func(ctx context.Context, c *cli.Client, j cli.Record[shape.JobDetail], _ []string) error {
 			question := fmt.Sprintf("Cancel %s of %s, %s, %s done?", jobOperation(&j.V.Job),
 				j.V.Title, jobWay(&j.V.Job), percent(j.V.Progress.OverallFraction))
 			if err := confirm.Ask(opts, question); err != nil {
 				return err
 			}
 			body := shape.JobReason{Reason: reason}
-			return decideJob(cmd.Context(), opts, c, j.V.ID, "cancel", body)
-		},
+			return decideJob(ctx, opts, c, j.V.ID, "cancel", body)
+		}),
 	}
 	confirm.Add(cmd)
 	cmd.Flags().StringVar(&reason, "reason", "", "why; kept in the audit log and sent to the daemons")
@@ -288,7 +278,7 @@ job that has failed is not retried: start a new one.`,
 			if attempts < 0 || attempts > 100 {
 				return cli.Usagef("--attempts: must be 1 to 100, got %d", attempts)
 			}
-			c, id, err := Find(cmd.Context(), opts, KindJob, args[0])
+			c, id, err := findJobID(cmd.Context(), opts, args[0])
 			if err != nil {
 				return err
 			}

@@ -84,7 +84,7 @@ func (p *jobPlan) addFiles(cmd *cobra.Command) {
 // addCarrying adds the flags of jobs that carry content over a route.
 func (p *jobPlan) addCarrying(cmd *cobra.Command, opts *cli.Options) {
 	f := cmd.Flags()
-	f.StringVar(&p.route, "route", "", "route: name, id or unique id prefix (default: the only one between the daemons)")
+	cli.NameVar(cmd, &p.route, "route", "route: name, id or unique id prefix (default: the only one between the daemons)", completeRoutes(opts))
 	f.StringVar(&p.root, "root", "", "content root at the target (default: its only one)")
 	f.BoolVar(&p.keepDir, "keep-dir", false, "use the directory that it has below the source's root, as batches and policies do")
 	f.BoolVar(&p.evictAfter, "evict-after", false, "evict the source afterwards, which makes this a move")
@@ -93,7 +93,6 @@ func (p *jobPlan) addCarrying(cmd *cobra.Command, opts *cli.Options) {
 	f.BoolVar(&p.leaveOut, "leave-out", false, "skip what cannot be transferred, such as sockets and unreadable files; it stays at the source")
 	f.StringVar(&p.keepFree, "keep-free", "", "space to leave free at the target, such as 10GiB (default 1GiB)")
 	p.word(cmd, &p.sparse, "sparse", "what to do with holes in files", "prefer", "require", "dense")
-	_ = cmd.RegisterFlagCompletionFunc("route", completeRoutes(opts))
 }
 
 // addEviction adds the flags that say how a source's copy is given up.
@@ -125,8 +124,15 @@ func (p *jobPlan) checkEviction(evicts bool) error {
 
 // word adds a flag that takes one of some words; without it the server's default counts.
 func (p *jobPlan) word(cmd *cobra.Command, into *string, name, what string, words ...string) {
-	cmd.Flags().Var(&cli.OneOf{Into: into, Words: words}, name, what+": "+strings.Join(words, ", "))
-	_ = cmd.RegisterFlagCompletionFunc(name, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp))
+	cli.OneOfVar(cmd, into, name, words, what+": "+strings.Join(words, ", "))
+}
+
+// runWith is the RunE of a command whose request follows from its arguments.
+func (p *jobPlan) runWith(o *cli.Options, only bool,
+	request func(context.Context, *cli.Options, *cli.Client, *jobPlan, []string) (*jobRequest, error)) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		return plan(cmd.Context(), o, p, only, func(ctx context.Context, c *cli.Client) (*jobRequest, error) { return request(ctx, o, c, p, args) })
+	}
 }
 
 const confirmLong = `
@@ -147,12 +153,8 @@ The copy goes to the top of the target's root, unless you give --dir or --keep-d
   signalbox jobs transfer nas ubuntu-24.04 attic --files '*.iso' --dir linux --yes --watch
   signalbox jobs transfer nas 'holiday 2019' attic --root archive --evict-after --retention 30d --yes --json`,
 		SuggestFor:        []string{"copy", "move"},
-		ValidArgsFunction: completeEach(completeResources(opts), completeResources(opts), completeDaemons(opts)),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return plan(cmd.Context(), opts, p, preview, func(ctx context.Context, c *cli.Client) (*jobRequest, error) {
-				return transferRequest(ctx, opts, c, p, args)
-			})
-		},
+		ValidArgsFunction: cli.CompleteEach(completeResources(opts), completeResources(opts), completeDaemons(opts)),
+		RunE:              p.runWith(opts, preview, transferRequest),
 	}
 	if preview {
 		cmd.Short = "Preview a transfer"
@@ -177,12 +179,8 @@ func newJobsAdoptCommand(opts *cli.Options, preview bool) *cobra.Command {
 read and verified, and then committed, so that another copy may be evicted.` + confirmLong,
 		Example: `  signalbox jobs adopt attic ubuntu-24.04
   signalbox jobs adopt attic ubuntu-24.04 --verify strict --yes --watch --json`,
-		ValidArgsFunction: completeEach(completeResources(opts), completeResources(opts)),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return plan(cmd.Context(), opts, p, preview, func(ctx context.Context, c *cli.Client) (*jobRequest, error) {
-				return adoptRequest(ctx, opts, c, p, args)
-			})
-		},
+		ValidArgsFunction: cli.CompleteEach(completeResources(opts), completeResources(opts)),
+		RunE:              p.runWith(opts, preview, adoptRequest),
 	}
 	if preview {
 		cmd.Short = "Preview an adoption"
@@ -211,12 +209,8 @@ was adopted elsewhere name all three: SOURCE RESOURCE --job JOB.` + confirmLong,
 		Example: `  signalbox jobs evict 0193a2b4c5d6
   signalbox jobs evict nas ubuntu-24.04 --yes --watch
   signalbox jobs evict nas ubuntu-24.04 --job 0193a2b4c5d6 --retention 720h --yes --json`,
-		ValidArgsFunction: completeEach(completeResources(opts), completeResources(opts)),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return plan(cmd.Context(), opts, p, preview, func(ctx context.Context, c *cli.Client) (*jobRequest, error) {
-				return evictRequest(ctx, opts, c, p, args)
-			})
-		},
+		ValidArgsFunction: cli.CompleteEach(completeResources(opts), completeResources(opts)),
+		RunE:              p.runWith(opts, preview, evictRequest),
 	}
 	if preview {
 		cmd.Short = "Preview an eviction"
@@ -225,12 +219,11 @@ was adopted elsewhere name all three: SOURCE RESOURCE --job JOB.` + confirmLong,
 		cmd.Long = "Show what an eviction would do, and whether it can run."
 	}
 	f := cmd.Flags()
-	f.StringVar(&p.parent, "job", "", "the completed job that made the remaining copy")
+	cli.NameVar(cmd, &p.parent, "job", "the completed job that made the remaining copy", completeJobs(opts, shape.JobsQuery{State: "completed"}))
 	f.BoolVar(&p.leaveOut, "leave-out", false, "skip what the target lacks; it stays at the source")
 	f.BoolVar(&p.stopped, "leave-stopped", false, "do not start the copy of a private torrent afterwards")
 	p.addPatterns(cmd)
 	p.addEviction(cmd)
 	p.addCommon(cmd, preview)
-	_ = cmd.RegisterFlagCompletionFunc("job", completeJobs(opts, shape.JobsQuery{State: "completed"}))
 	return cmd
 }

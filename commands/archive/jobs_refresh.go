@@ -1,7 +1,6 @@
 package archive
 
 import (
-	"context"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -22,12 +21,8 @@ to the target's trash, where signalbox versions finds it; jobs restore undoes th
 made the copy. Torrents cannot be refreshed.` + confirmLong,
 		Example: `  signalbox jobs refresh nas holiday attic
   signalbox jobs refresh nas holiday attic --dir photos --yes --watch --json`,
-		ValidArgsFunction: completeEach(completeResources(opts), completeResources(opts), completeDaemons(opts)),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return plan(cmd.Context(), opts, p, preview, func(ctx context.Context, c *cli.Client) (*jobRequest, error) {
-				return transferRequest(ctx, opts, c, p, args)
-			})
-		},
+		ValidArgsFunction: cli.CompleteEach(completeResources(opts), completeResources(opts), completeDaemons(opts)),
+		RunE:              p.runWith(opts, preview, transferRequest),
 	}
 	if preview {
 		cmd.Short = "Preview a refresh"

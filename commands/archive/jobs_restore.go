@@ -129,7 +129,7 @@ func jobToRestore(ctx context.Context, o *cli.Options, args []string) (*cli.Clie
 		return FindJob(ctx, o, args[0])
 	}
 	var none cli.Record[shape.JobDetail]
-	c, source, err := Find(ctx, o, KindDaemon, args[0])
+	c, source, err := findDaemon(ctx, o, args[0])
 	if err != nil {
 		return nil, none, err
 	}
@@ -139,14 +139,14 @@ func jobToRestore(ctx context.Context, o *cli.Options, args []string) (*cli.Clie
 		return nil, none, err
 	}
 	name := args[1]
-	open = cli.Keep(open, len(open), func(j shape.Job) bool { return name != "" && j.Source != nil && j.Source.DaemonID == source.ID })
-	found := cli.Keep(open, len(open), func(j shape.Job) bool { return j.Title == name || j.ResourceID == name })
+	open = cli.Keep(open, func(j shape.Job) bool { return name != "" && j.Source != nil && j.Source.DaemonID == source.ID })
+	found := cli.Keep(open, func(j shape.Job) bool { return j.Title == name || j.ResourceID == name })
 	if len(found) == 0 && len(open) > 0 {
 		named, _, err := cli.List[shape.Content](ctx, c, "/copies", bind.Values(shape.CopiesQuery{Text: name, Daemon: shape.UUID(source.ID)}), math.MaxInt)
 		if err != nil {
 			return nil, none, err
 		}
-		found = cli.Keep(open, len(open), func(j shape.Job) bool {
+		found = cli.Keep(open, func(j shape.Job) bool {
 			return strings.Contains(strings.ToLower(j.Title), strings.ToLower(name)) || len(name) >= 4 && strings.HasPrefix(j.ResourceID, name) ||
 				slices.ContainsFunc(named, func(c cli.Record[shape.Content]) bool { return evicts(&j, &c.V) })
 		})

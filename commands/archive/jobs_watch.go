@@ -6,10 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/signal"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -38,7 +36,7 @@ normal end, too: exit code 0, and the job continues.`,
   signalbox jobs watch 0193a2b4c5d6 --cursor 0 --json`,
 		ValidArgsFunction: completeJobs(opts, shape.JobsQuery{Open: true}),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := Find(cmd.Context(), opts, KindJob, args[0])
+			c, id, err := findJobID(cmd.Context(), opts, args[0])
 			if err != nil {
 				r, found := findRestore(cmd.Context(), opts, args)
 				if !found {
@@ -78,7 +76,7 @@ func watchJob(ctx context.Context, o *cli.Options, c *cli.Client, id, cursor str
 
 // showStream is watchJob with a watcher of the caller's, which it closes.
 func showStream(ctx context.Context, o *cli.Options, show watcher, c *cli.Client, id, cursor string, follow bool, reached goal) error {
-	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	ctx, stop := cli.UntilInterrupt(ctx)
 	defer stop()
 	defer show.close()
 	s := &cli.Stream{Client: c, Path: cli.APIPath("jobs", id, "stream"), Cursor: cursor, Follow: follow, Delay: o.RetryDelay, Notice: show.notice}

@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/signal"
 	"strings"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -64,7 +62,7 @@ is 0 when all is right, and 1 when anything is not.`,
 }
 
 func verifyManifest(ctx context.Context, o *cli.Options, dir string) error {
-	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	ctx, stop := cli.UntilInterrupt(ctx)
 	defer stop()
 	if info, err := os.Stat(dir); err != nil {
 		return exitOfPath(err)
@@ -122,9 +120,7 @@ func showVerdict(o *cli.Options, v *verdict) error {
 		return err
 	}
 	if v.OK {
-		if !o.JSON {
-			o.Out.Text("the directory is what its manifest says")
-		}
+		o.Out.Tell("the directory is what its manifest says")
 		return nil
 	}
 	return cli.Exitf(cli.ExitFailed, "the directory is not what its manifest says: %s", human.Count(uint64(len(v.Problems)+v.MoreProblems), "problem"))

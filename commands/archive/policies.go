@@ -56,7 +56,7 @@ For a backup made with folders add, NAME can also be its directory, such as ~/Do
 func policyCommand(o *cli.Options, verb, short, flags string, run func(ctx context.Context, c *cli.Client, name string) error) *cobra.Command {
 	return &cobra.Command{Use: verb + " NAME", Short: short,
 		Example:           fmt.Sprintf("  signalbox policies %[1]s finished%[2]s\n  signalbox policies %[1]s finished%[2]s --json", verb, flags),
-		ValidArgsFunction: completeEach(o.CompleteFrom(PoliciesPath, func(r cli.Record[cli.Completable]) (string, string) { return r.V.Name, "" })),
+		ValidArgsFunction: cli.CompleteEach(o.CompleteFrom(PoliciesPath, func(r cli.Completable) (string, string) { return r.Name, "" })),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if args[0] == "" {
 				return cli.Usagef("NAME: is empty")

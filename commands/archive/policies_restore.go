@@ -32,9 +32,8 @@ func newPoliciesRestoreCommand(opts *cli.Options) *cobra.Command {
 		})
 	cmd.Long = `Copy back what a policy's source has lost, each folder to the root that it came from. The routes back are created. What was
 evicted, or deleted at the source on purpose, is left out. A backup adds the files that are missing, and replaces none.` + confirmLong
-	cmd.Flags().StringVar(&to, "to", "", "the daemon to restore to (default: the policy's source)")
+	cli.NameVar(cmd, &to, "to", "the daemon to restore to (default: the policy's source)", completeDaemons(opts))
 	cmd.Flags().StringVar(&root, "root", "", "content root there (default: the one that each folder came from)")
-	_ = cmd.RegisterFlagCompletionFunc("to", completeDaemons(opts))
 	run.add(cmd)
 	return cmd
 }

@@ -198,8 +198,6 @@ func (r *PolicyFlags) applyGiveUp(rule *shape.PolicyRule) error {
 		return cli.Usagef("--evict-ratio: must be a number")
 	case r.seeded != 0 && r.seeded < time.Second: // it would be sent as no condition at all
 		return cli.Usagef("--evict-after: must be at least 1s, got %s", human.Duration(r.seeded))
-	case r.retention < 0:
-		return cli.Usagef("--retention: must be from 0s to 90d, got %s", human.Duration(r.retention))
 	case r.given("evict") && !r.giveUp:
 		rule.GiveUp = nil
 	case rule.GiveUp == nil && (r.giveUp || conditions):

@@ -90,7 +90,7 @@ daemon has only one, it need not be named. The route is created either way; the 
 				return err
 			}
 			ctx := cmd.Context()
-			c, source, err := Find(ctx, opts, KindDaemon, from)
+			c, source, err := findDaemon(ctx, opts, from)
 			if err != nil {
 				return err
 			}
@@ -123,8 +123,8 @@ daemon has only one, it need not be named. The route is created either way; the 
 			return notReady(&r.V, cli.ExitDegraded)
 		},
 	}
-	cmd.Flags().StringVar(&from, "from", "", "daemon that has the files: name, id or unique id prefix")
-	cmd.Flags().StringVar(&to, "to", "", "daemon that gets them: name, id or unique id prefix")
+	cli.NameVar(cmd, &from, "from", "daemon that has the files: name, id or unique id prefix", completeDaemons(opts))
+	cli.NameVar(cmd, &to, "to", "daemon that gets them: name, id or unique id prefix", completeDaemons(opts))
 	cmd.Flags().StringVar(&sourceRoot, "source-root", "", "outbox root of the source (default: its only one)")
 	cmd.Flags().StringVar(&targetRoot, "target-root", "", "receive root of the target (default: its only one)")
 	cmd.Flags().StringVar(&marker, "marker", "", "name under which the target knows the source's directory (default: the outbox root's)")
@@ -132,10 +132,7 @@ daemon has only one, it need not be named. The route is created either way; the 
 	limits.add(cmd)
 	ssh.add(cmd)
 	cli.DurationVar(cmd.Flags(), &wait, "wait", 30*time.Second, "how long to wait for the result, up to 2m; 0: do not wait")
-	_ = cmd.RegisterFlagCompletionFunc("kind", cobra.FixedCompletions([]string{"automatic", "shared_directory", "direct", "rsync_ssh", "relayed"},
-		cobra.ShellCompDirectiveNoFileComp))
-	_ = cmd.RegisterFlagCompletionFunc("from", completeDaemons(opts))
-	_ = cmd.RegisterFlagCompletionFunc("to", completeDaemons(opts))
+	_ = cmd.RegisterFlagCompletionFunc("kind", cli.Words("automatic", "shared_directory", "direct", "rsync_ssh", "relayed"))
 	opts.AddIfMissing(cmd, func(args []string) cli.Target { return routeTarget(opts, args[0]) })
 	return cmd
 }
@@ -184,18 +181,14 @@ func newRoutesShowCommand(opts *cli.Options) *cobra.Command {
 		Short: "Show one route: both sides, what they reported, and what keeps it from being ready",
 		Example: `  signalbox routes show nas-to-attic
   signalbox routes show 5d0c --json`,
-		ValidArgsFunction: completeEach(completeRoutes(opts)),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := Find(cmd.Context(), opts, KindRoute, args[0])
-			if err != nil {
-				return err
-			}
+		ValidArgsFunction: cli.CompleteEach(completeRoutes(opts)),
+		RunE: cli.RunOn(opts, findRoute, func(ctx context.Context, c *cli.Client, id shape.Named, _ []string) error {
 			var r cli.Record[shape.RouteDetail]
-			if err := c.Get(cmd.Context(), cli.APIPath("routes", id.ID), nil, &r); err != nil {
+			if err := c.Get(ctx, cli.APIPath("routes", id.ID), nil, &r); err != nil {
 				return err
 			}
 			return showRoute(opts, r)
-		},
+		}),
 	}
 }
 
@@ -248,13 +241,9 @@ func newRoutesTestCommand(opts *cli.Options) *cobra.Command {
 1 when it is not, and 7 when there is no result yet.`,
 		Example: `  signalbox routes test nas-to-attic
   signalbox routes test nas-to-attic --wait 2m --json`,
-		ValidArgsFunction: completeEach(completeRoutes(opts)),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := Find(cmd.Context(), opts, KindRoute, args[0])
-			if err != nil {
-				return err
-			}
-			r, err := awaitRoute(cmd.Context(), opts, c, http.MethodPost, cli.APIPath("routes", id.ID, "test"), wait)
+		ValidArgsFunction: cli.CompleteEach(completeRoutes(opts)),
+		RunE: cli.RunOn(opts, findRoute, func(ctx context.Context, c *cli.Client, id shape.Named, _ []string) error {
+			r, err := awaitRoute(ctx, opts, c, http.MethodPost, cli.APIPath("routes", id.ID, "test"), wait)
 			if err != nil {
 				return err
 			}
@@ -266,7 +255,7 @@ func newRoutesTestCommand(opts *cli.Options) *cobra.Command {
 				code = cli.ExitTimeout
 			}
 			return notReady(&r.V, code)
-		},
+		}),
 	}
 	cli.DurationVar(cmd.Flags(), &wait, "wait", 30*time.Second, "how long to wait for the result, up to 2m")
 	return cmd
@@ -281,20 +270,16 @@ func newRoutesRemoveCommand(opts *cli.Options) *cobra.Command {
 it; no content is touched.`,
 		Example: `  signalbox routes remove nas-to-attic --yes
   signalbox routes remove 5d0c --yes --json`,
-		ValidArgsFunction: completeEach(completeRoutes(opts)),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := Find(cmd.Context(), opts, KindRoute, args[0])
-			if err != nil {
-				return err
-			}
+		ValidArgsFunction: cli.CompleteEach(completeRoutes(opts)),
+		RunE: cli.RunOn(opts, findRoute, func(ctx context.Context, c *cli.Client, id shape.Named, _ []string) error {
 			if err := confirm.Ask(opts, fmt.Sprintf("Remove route %s?", id.Name)); err != nil {
 				return err
 			}
-			if err := c.Do(cmd.Context(), http.MethodDelete, cli.APIPath("routes", id.ID), nil, nil, nil); err != nil {
+			if err := c.Do(ctx, http.MethodDelete, cli.APIPath("routes", id.ID), nil, nil, nil); err != nil {
 				return err
 			}
 			return opts.Print(cli.Doc("route_id", id.ID).With("removed", true), opts.Out.Line("route %s removed", cli.OneLine(id.Name)))
-		},
+		}),
 	}
 	confirm.Add(cmd)
 	return cmd

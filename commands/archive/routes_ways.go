@@ -52,7 +52,7 @@ func newRoutesSetCommand(opts *cli.Options) *cobra.Command {
 		Long:  `Change the bandwidth or the hours of a route. Running transfers adjust once both daemons are online, without losing progress.`,
 		Example: `  signalbox routes set nas-to-attic --bandwidth 5MB --hours 22:00-06:00
   signalbox routes set nas-to-attic --bandwidth none --hours always --json`,
-		ValidArgsFunction: completeEach(completeRoutes(opts)),
+		ValidArgsFunction: cli.CompleteEach(completeRoutes(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			body, err := limits.body(cmd)
 			if err != nil {
@@ -61,7 +61,7 @@ func newRoutesSetCommand(opts *cli.Options) *cobra.Command {
 			if body == (shape.RouteLimits{}) {
 				return cli.Usagef("--bandwidth or --hours: say what to change")
 			}
-			c, id, err := Find(cmd.Context(), opts, KindRoute, args[0])
+			c, id, err := findRoute(cmd.Context(), opts, args[0])
 			if err != nil {
 				return err
 			}

@@ -54,8 +54,7 @@ Through the server this is a scrub at each destination, which also repairs what 
 }
 
 func addDestinationFlag(cmd *cobra.Command, opts *cli.Options, from *string) {
-	cmd.Flags().StringVar(from, "from", "", "only this destination, as MACHINE:PATH or either part, or its daemon (default: all)")
-	_ = cmd.RegisterFlagCompletionFunc("from", completeDaemons(opts))
+	cli.NameVar(cmd, from, "from", "only this destination, as MACHINE:PATH or either part, or its daemon (default: all)", completeDaemons(opts))
 }
 
 // openWholeBackup also returns what names the backup at the server, unless it is a local copy. The caller must close it.

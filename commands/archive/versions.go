@@ -59,8 +59,7 @@ The latest backup of a file that still exists is not listed.` + pathHelp,
 	}
 	f.AddLimit(cmd)
 	f.AddCursor(cmd, "continue from this cursor of an earlier list")
-	cmd.Flags().StringVar(&daemon, "daemon", "", "only the versions at this destination or daemon")
-	_ = cmd.RegisterFlagCompletionFunc("daemon", completeDaemons(opts))
+	cli.NameVar(cmd, &daemon, "daemon", "only the versions at this destination or daemon", completeDaemons(opts))
 	return cmd
 }
 

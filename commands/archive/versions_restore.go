@@ -63,7 +63,7 @@ A preview is shown first. The restore starts after you confirm, or with --yes.`,
 	f.BoolVar(&body.Beside, "beside", false, "restore into a new directory beside the folder")
 	f.BoolVar(&body.Delete, "delete", false, "also take away the files and folders that did not exist at that time")
 	addFromFlag(cmd, opts, &from)
-	f.StringVar(&to, "to", "", "the daemon to restore to (default: the source of the copy)")
+	cli.NameVar(cmd, &to, "to", "the daemon to restore to (default: the source of the copy)", completeDaemons(opts))
 	f.StringVar(&body.Root, "root", "", "content root there (default: that of the folder, or the only one)")
 	f.BoolVar(&run.dryRun, "dry-run", false, "stop after the preview")
 	f.BoolVar(&run.listFiles, "list-files", false, "show what happens to more than the first files")
@@ -71,7 +71,6 @@ A preview is shown first. The restore starts after you confirm, or with --yes.`,
 	f.BoolVar(&run.watch, "watch", false, "wait until the files are back; the exit code shows the outcome")
 	run.confirm.Add(cmd)
 	cmd.MarkFlagsMutuallyExclusive("beside", "delete")
-	_ = cmd.RegisterFlagCompletionFunc("to", completeDaemons(opts))
 	return cmd
 }
 

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -133,16 +134,8 @@ func (o *Options) RemoteClient(origin, server string) (*Client, error) {
 		TLSHandshakeTimeout: 10 * time.Second,
 		ForceAttemptHTTP2:   true,
 	}
-	caFile := o.CAFile
-	if caFile == "" {
-		caFile = o.Stdio.Getenv("SIGNALBOX_CA_FILE")
-	}
-	if caFile != "" {
-		pool, err := ReadAuthorities(caFile)
-		if err != nil {
-			return nil, err
-		}
-		transport.TLSClientConfig = &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}
+	if transport.TLSClientConfig, err = o.TLSConfig(); err != nil {
+		return nil, err
 	}
 	if token != "" && base.Scheme == "http" && !loopback.Is(base.Hostname()) {
 		o.Out.Say("warning: sending the API key to %s without TLS", base.Host)
@@ -156,6 +149,23 @@ func (o *Options) RemoteClient(origin, server string) (*Client, error) {
 		Timeout: o.RequestTimeout,
 		inspect: o.warnOfOtherVersion,
 	}, nil
+}
+
+// AuthorityFile is the file of --ca-file or of its variable; "" without either.
+func (o *Options) AuthorityFile() string {
+	return cmp.Or(o.CAFile, o.Stdio.Getenv("SIGNALBOX_CA_FILE"))
+}
+
+// TLSConfig trusts the authorities of AuthorityFile. Without one it is nil, which trusts those of the system.
+func (o *Options) TLSConfig() (*tls.Config, error) {
+	if o.AuthorityFile() == "" {
+		return nil, nil
+	}
+	pool, err := ReadAuthorities(o.AuthorityFile())
+	if err != nil {
+		return nil, err
+	}
+	return &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}, nil
 }
 
 // ParseServer checks the base URL of a server. Its errors do not show it: it may hold a password.

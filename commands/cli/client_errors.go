@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -47,39 +48,19 @@ func DecodeError(resp *http.Response, body []byte) *APIError {
 		env = envelope{}
 	}
 	code := fault.Code(env.Error)
-	if !known(code) {
+	if !slices.Contains(fault.All(), code) {
 		code = codeOfStatus(resp.StatusCode)
 	}
-	wire := env.Error
-	if wire == "" {
-		wire = string(code)
-	}
 	bare := env.Error == "" && env.Message == "" && env.Detail == nil && env.Reason == ""
-	msg := env.Message
-	if msg == "" && len(env.Detail) > 0 {
-		msg = detailText(env.Detail)
-	}
-	if msg == "" {
-		msg = env.Reason
-	}
-	if msg == "" {
-		msg = fmt.Sprintf("server answered %d %s", resp.StatusCode, http.StatusText(resp.StatusCode))
-	}
-	id := Text(env.RequestID)
-	if id == "" {
-		id = resp.Header.Get("X-Request-Id")
-	}
+	byStatus := fmt.Sprintf("server answered %d %s", resp.StatusCode, http.StatusText(resp.StatusCode))
+	msg := cmp.Or(env.Message, detailText(env.Detail), env.Reason, byStatus)
 	return &APIError{
 		Fault:     &fault.Error{Code: code, Msg: msg, Details: env.Details, Retry: retryAfter(resp)},
-		WireCode:  wire,
+		WireCode:  cmp.Or(env.Error, string(code)),
 		Status:    resp.StatusCode,
-		RequestID: id,
+		RequestID: cmp.Or(Text(env.RequestID), resp.Header.Get("X-Request-Id")),
 		bare:      bare,
 	}
-}
-
-func known(code fault.Code) bool {
-	return slices.Contains(fault.All(), code)
 }
 
 // codeOfStatus picks the most general of the codes that the server would send with a status.

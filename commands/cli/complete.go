@@ -14,49 +14,39 @@ import (
 const CompletionTimeout = time.Second
 
 // CompleteProjects completes project slugs.
-func (o *Options) CompleteProjects(cmd *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
-	ctx, cancel := context.WithTimeout(ContextOf(cmd), CompletionTimeout)
-	defer cancel()
-	c := o.Client()
-	projects, err := ListProjects(ctx, c, false)
-	if err != nil {
-		return nil, cobra.ShellCompDirectiveNoFileComp
-	}
-	var slugs []string
-	for _, p := range projects {
-		if strings.HasPrefix(p.V.Slug, prefix) {
-			slugs = append(slugs, p.V.Slug+"\t"+OneLine(p.V.Name))
-		}
-	}
-	return slugs, cobra.ShellCompDirectiveNoFileComp
+func (o *Options) CompleteProjects() cobra.CompletionFunc {
+	return o.CompleteFrom("/projects", func(r Completable) (string, string) { return r.Slug, r.Name })
 }
 
-// FirstArg completes the first argument only.
-func FirstArg(complete cobra.CompletionFunc) cobra.CompletionFunc {
+// CompleteEach completes each argument by its own completion, and those beyond them not at all.
+func CompleteEach(each ...cobra.CompletionFunc) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
-		if len(args) > 0 {
+		if len(args) >= len(each) {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		return complete(cmd, args, prefix)
+		return each[len(args)](cmd, args, prefix)
 	}
-}
-
-// ContextOf returns the command's context, or the background context if it has none.
-func ContextOf(cmd *cobra.Command) context.Context {
-	if ctx := cmd.Context(); ctx != nil {
-		return ctx
-	}
-	return context.Background()
 }
 
 // CompleteFrom completes names that a list route tells.
-func (o *Options) CompleteFrom(path string, name func(Record[Completable]) (word, about string)) cobra.CompletionFunc {
+func (o *Options) CompleteFrom(path string, name func(Completable) (word, about string)) cobra.CompletionFunc {
+	return completeRows(func(ctx context.Context, rows any) error { return o.Client().Get(ctx, path, nil, rows) }, name)
+}
+
+// CompleteInProject is CompleteFrom for a list of the project.
+func (o *Options) CompleteInProject(list string, name func(Completable) (word, about string)) cobra.CompletionFunc {
+	return completeRows(func(ctx context.Context, rows any) error {
+		s := o.Scope(ctx)
+		return s.Get(ctx, s.Path(list), nil, rows)
+	}, name)
+}
+
+func completeRows(get func(ctx context.Context, rows any) error, name func(Completable) (word, about string)) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
-		ctx, cancel := context.WithTimeout(ContextOf(cmd), CompletionTimeout)
+		ctx, cancel := context.WithTimeout(cmd.Context(), CompletionTimeout)
 		defer cancel()
-		c := o.Client()
-		var rows []Record[Completable]
-		if err := c.Get(ctx, path, nil, &rows); err != nil {
+		var rows []Completable
+		if err := get(ctx, &rows); err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 		var words []string
@@ -72,6 +62,7 @@ func (o *Options) CompleteFrom(path string, name func(Record[Completable]) (word
 // Completable is what completions read of the rows of any list.
 type Completable struct {
 	Name         string      `json:"name"`
+	Slug         string      `json:"slug"`
 	Description  string      `json:"description"`
 	Status       string      `json:"status"`
 	Email        string      `json:"email"`
@@ -82,10 +73,21 @@ type Completable struct {
 
 // CompleteRooms completes room names.
 func (o *Options) CompleteRooms() cobra.CompletionFunc {
-	return o.CompleteFrom("/rooms", func(r Record[Completable]) (string, string) { return r.V.Name, r.V.Description })
+	return o.CompleteFrom("/rooms", func(r Completable) (string, string) { return r.Name, r.Description })
 }
 
 // CompletePeople completes users' email addresses.
 func (o *Options) CompletePeople() cobra.CompletionFunc {
-	return o.CompleteFrom("/people", func(r Record[Completable]) (string, string) { return r.V.Email, r.V.Name })
+	return o.CompleteFrom("/people", func(r Completable) (string, string) { return r.Email, r.Name })
+}
+
+// Words completes one of some fixed words.
+func Words(words ...string) cobra.CompletionFunc {
+	return cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp)
+}
+
+// NameVar adds a flag that names something, with its completion.
+func NameVar(cmd *cobra.Command, into *string, name, usage string, complete cobra.CompletionFunc) {
+	cmd.Flags().StringVar(into, name, "", usage)
+	_ = cmd.RegisterFlagCompletionFunc(name, complete) // it exists
 }

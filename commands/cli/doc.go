@@ -9,6 +9,8 @@
 //	}
 //	return opts.Print(cli.Doc("broker_id", id).With("deleted", true), opts.Out.Line("broker %s removed", id))
 //
+// [RunOn] first looks up what the command's first argument names.
+//
 // The client uses the Unix socket in the data directory as the local administrator, or HTTP with --server and an API key.
 // Results go to stdout and messages to stderr. With --json a command writes exactly one document with a schema_version;
 // streams write one such object per line.

@@ -33,7 +33,7 @@ func (f *Filters) AddState(cmd *cobra.Command, states ...string) { f.AddStateOr(
 // AddStateOr is AddState for a list that also takes the values of its JSON, which help does not name.
 func (f *Filters) AddStateOr(cmd *cobra.Command, states, values []string) {
 	cmd.Flags().Var(&OneOf{Into: &f.State, Words: states, Unlisted: values, IsState: true}, "state", "only this state: "+strings.Join(states, ", "))
-	_ = cmd.RegisterFlagCompletionFunc("state", cobra.FixedCompletions(states, cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("state", Words(states...))
 }
 
 // AddSince adds --since.

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/spf13/cobra"
 )
 
 // OneOf is a flag that takes one of some words, or nothing.
@@ -14,6 +16,12 @@ type OneOf struct {
 	Unlisted []string
 	// IsState also takes a state as a table shows it, with its reason, and by its name in another list.
 	IsState bool
+}
+
+// OneOfVar adds such a flag, and completes its words.
+func OneOfVar(cmd *cobra.Command, into *string, name string, words []string, usage string) {
+	cmd.Flags().Var(&OneOf{Into: into, Words: words}, name, usage)
+	_ = cmd.RegisterFlagCompletionFunc(name, Words(words...)) // it exists
 }
 
 func (f *OneOf) String() string {

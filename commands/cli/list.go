@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -202,15 +203,9 @@ func readPages[T any](ctx context.Context, c Getter, path string, query url.Valu
 	return all, nil
 }
 
-// Keep filters a list the server sends whole, up to limit rows.
-func Keep[T any](all []Record[T], limit int, match func(T) bool) []Record[T] {
-	kept := []Record[T]{}
-	for _, r := range all {
-		if len(kept) < limit && match(r.V) {
-			kept = append(kept, r)
-		}
-	}
-	return kept
+// Keep filters a list the server sends whole.
+func Keep[T any](all []Record[T], match func(T) bool) []Record[T] {
+	return slices.DeleteFunc(append([]Record[T]{}, all...), func(r Record[T]) bool { return !match(r.V) })
 }
 
 // NonNil makes an empty list marshal as [] and not as null.

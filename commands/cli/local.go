@@ -50,6 +50,11 @@ func (o *Options) ShowRestored(r store.Restored, more ...Document) error {
 	})
 }
 
+// UntilInterrupt ends the returned context at SIGINT or SIGTERM, which do not end the process until stop is called.
+func UntilInterrupt(ctx context.Context) (_ context.Context, stop context.CancelFunc) {
+	return signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+}
+
 // HandleSignals ends the returned context at the first SIGTERM or SIGINT and the process at the second. SIGHUP calls
 // reload.
 func HandleSignals(ctx context.Context, log zerolog.Logger, reload func()) (context.Context, context.CancelFunc) {

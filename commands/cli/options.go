@@ -63,6 +63,6 @@ func (o *Options) AddGlobalFlags(root *cobra.Command) {
 	f.StringVar(&o.CAFile, "ca-file", "", "PEM file with the CA that signed the server's certificate (SIGNALBOX_CA_FILE)")
 	f.StringVar(&o.Project, "project", "", "project slug (SIGNALBOX_PROJECT; default: the only or oldest project)")
 	DurationVar(f, &o.RequestTimeout, "request-timeout", 30*time.Second, "timeout for each request to the server")
-	_ = root.RegisterFlagCompletionFunc("project", o.CompleteProjects)
+	_ = root.RegisterFlagCompletionFunc("project", o.CompleteProjects())
 	root.MarkFlagsMutuallyExclusive("api-key", "api-key-file")
 }

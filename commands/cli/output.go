@@ -115,11 +115,18 @@ func (p *Printer) Table(header []string, rows [][]string) error {
 }
 
 // Section is Table after an empty line, and writes nothing without rows.
-func (p *Printer) Section(header []string, rows [][]string) error {
+func (p *Printer) Section(header []string, rows [][]string) error { return p.below("", header, rows) }
+
+// Titled is Section with a line that says what the table is.
+func (p *Printer) Titled(title string, header []string, rows [][]string) error {
+	return p.below("\n"+title, header, rows)
+}
+
+func (p *Printer) below(lead string, header []string, rows [][]string) error {
 	if len(rows) == 0 {
 		return nil
 	}
-	p.Text("")
+	p.Text("%s", lead)
 	return p.Table(header, rows)
 }
 
@@ -156,6 +163,13 @@ func (p *Printer) Facts(pairs ...[2]string) error {
 func (p *Printer) Text(format string, args ...any) {
 	p.Wrote = true
 	fmt.Fprintf(p.Stdio.Out, format+"\n", args...)
+}
+
+// Tell writes a line of result that comes before or after Print, and that --json therefore leaves out.
+func (p *Printer) Tell(format string, args ...any) {
+	if !p.opts.JSON {
+		p.Text(format, args...)
+	}
 }
 
 // wireTime is RFC 3339 in UTC with the server's precision, always of one width.

@@ -65,12 +65,7 @@ func (s *Scope) blameProject(ctx context.Context, err error) error {
 
 // Path joins segments below the project, each escaped.
 func (s *Scope) Path(segments ...string) string {
-	var b strings.Builder
-	b.WriteString("/projects/" + url.PathEscape(s.Slug))
-	for _, seg := range segments {
-		b.WriteString("/" + url.PathEscape(seg))
-	}
-	return b.String()
+	return APIPath("projects", s.Slug) + APIPath(segments...)
 }
 
 // Scope is Client for the routes of a project. A failure to choose the project is reported in the same way.
@@ -99,10 +94,7 @@ func (o *Options) chooseProject(ctx context.Context, c *Client) (string, error) 
 		return "", err
 	}
 	if len(projects) == 0 {
-		return "", &APIError{
-			Fault:    fault.New(fault.NotFound, "there is no project yet; create one with `signalbox projects create SLUG`"),
-			WireCode: string(fault.NotFound),
-		}
+		return "", NotFound("there is no project yet; create one with `signalbox projects create SLUG`")
 	}
 	sort.SliceStable(projects, func(i, j int) bool { return projects[i].V.CreatedAt.Std().Before(projects[j].V.CreatedAt.Std()) })
 	if len(projects) > 1 && o.Stdio.IsTerminal {

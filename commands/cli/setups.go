@@ -33,7 +33,7 @@ type DisableOffer struct {
 // Add adds --also-disable.
 func (d *DisableOffer) Add(cmd *cobra.Command) {
 	cmd.Flags().Var(d, "also-disable", "disable what they set up, without asking: all, none, or kinds such as schedule,policy")
-	_ = cmd.RegisterFlagCompletionFunc("also-disable", cobra.FixedCompletions(disableWords(), cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("also-disable", Words(disableWords()...))
 }
 
 func disableWords() []string {
@@ -320,20 +320,15 @@ func (r OfferResult) Finish(o *Options, own Document) error {
 	return cmp.Or(o.Print(doc, nil), r.Err)
 }
 
-// NewSetupsCommand lists what a key or a user has set up, and changes nothing. find returns the path of the argument.
-func NewSetupsCommand(opts *Options, arg, whose, example string, find func(*cobra.Command, string) (*Client, string, error)) *cobra.Command {
+// NewSetupsCommand lists what a key or a user has set up, and changes nothing. list is the route that has it.
+func NewSetupsCommand(opts *Options, arg, whose, example, list string, find Finder[*Client, string]) *cobra.Command {
 	return &cobra.Command{
 		Use:     "setups " + arg,
 		Short:   "List what " + whose + " created or changed that is still active",
 		Example: "  " + example,
-		Args:    cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, path, err := find(cmd, args[0])
-			if err != nil {
-				return err
-			}
+		RunE: RunOn(opts, find, func(ctx context.Context, c *Client, id string, _ []string) error {
 			var left shape.Setups
-			if err := c.Get(cmd.Context(), path+"/setups", nil, &left); err != nil {
+			if err := c.Get(ctx, APIPath(list, id, "setups"), nil, &left); err != nil {
 				return err
 			}
 			if opts.JSON {
@@ -345,6 +340,6 @@ func NewSetupsCommand(opts *Options, arg, whose, example string, find func(*cobr
 			}
 			defer opts.sayHidden(left.Hidden)
 			return opts.Out.Table([]string{"KIND", "NAME", "PROJECT", "DETAIL", "MAKER", "ID"}, rows)
-		},
+		}),
 	}
 }

@@ -12,9 +12,6 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/url"
-	"os"
-	"os/signal"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -236,11 +233,23 @@ func (p *Printer) NDJSON(rec *StreamRecord) error {
 	return p.WriteLine(append(line, rest...))
 }
 
+// PrintRecord writes a record as JSON, reports a gap, or else calls text.
+func (o *Options) PrintRecord(rec *StreamRecord, text func(*Options, *StreamRecord) error) error {
+	switch {
+	case o.JSON:
+		return o.Out.NDJSON(rec)
+	case rec.Type == "gap":
+		o.Out.Say("gap: %s", GapText(rec.Reason))
+		return nil
+	}
+	return text(o, rec)
+}
+
 // Follow runs a stream for a command that prints it: it counts to limit (0: no limit), and tells where to resume. The
 // user's interrupt is the normal end of a followed stream and no error.
 func (o *Options) Follow(ctx context.Context, s *Stream, limit int, show func(*StreamRecord) error) error {
 	s.Delay, s.Notice = o.RetryDelay, o.Out.Say
-	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	ctx, stop := UntilInterrupt(ctx)
 	defer stop()
 	seen := 0
 	accepted := false

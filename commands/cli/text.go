@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/printable"
 	"signalbox/transport/api/agentenv"
 )
@@ -45,12 +47,7 @@ func Printable(s string) string {
 }
 
 // Dash shows "-" for an empty cell so that columns stay countable in pipes.
-func Dash(s string) string {
-	if s == "" {
-		return "-"
-	}
-	return s
-}
+func Dash(s string) string { return cmp.Or(s, "-") }
 
 // ShortID is the part of an id that people read. It is enough for any command that takes an id.
 func ShortID(id string) string { return human.ShortID(id) }
@@ -70,12 +67,7 @@ func Number(n *int64) string {
 }
 
 // Text is the string behind an optional field, "" when absent.
-func Text(s *string) string {
-	if s == nil {
-		return ""
-	}
-	return *s
-}
+func Text(s *string) string { return optional.Value(s) }
 
 // YesNo formats a boolean for a table.
 func YesNo(b bool) string {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"runtime"
 	"runtime/debug"
 )
@@ -26,8 +27,6 @@ func ReadVersion(stamped string) versionDoc {
 			doc.Version = info.Main.Version
 		}
 	}
-	if doc.Version == "" {
-		doc.Version = "dev"
-	}
+	doc.Version = cmp.Or(doc.Version, "dev")
 	return doc
 }

@@ -1,6 +1,7 @@
 package queues
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"net/http"
@@ -46,7 +47,7 @@ func newAgentsListCommand(opts *cli.Options) *cobra.Command {
 				if err == nil && !slices.ContainsFunc(cli.Values(all), hasConnected) {
 					sayNotABot(opts)
 				}
-				all = cli.Keep(all, len(all), func(a shape.Agent) bool { return f.State == "" || a.State == f.State || agentState(a) == f.State })
+				all = cli.Keep(all, func(a shape.Agent) bool { return f.State == "" || a.State == f.State || agentState(a) == f.State })
 				return cli.OnePage(cli.LimitRows(opts, all, f.Limit), err)
 			},
 			Header: []string{"NAME", "STATE", "ENGINES", "HOST", "VERSION", "LAST SEEN", "ID"},
@@ -75,19 +76,14 @@ func newAgentsShowCommand(opts *cli.Options) *cobra.Command {
 		Short: "Show one agent with its live sessions",
 		Example: `  signalbox agents show web-1
   signalbox agents show 3f1c --json`,
-		ValidArgsFunction: cli.FirstArg(completeAgents(opts)),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			s := opts.Scope(cmd.Context())
-			id, err := s.Resolve(cmd.Context(), "agent", args[0])
-			if err != nil {
-				return err
-			}
+		ValidArgsFunction: cli.CompleteEach(completeAgents(opts)),
+		RunE: cli.RunOn(opts, findAgent, func(ctx context.Context, s *cli.Scope, id string, _ []string) error {
 			var a cli.Record[shape.AgentDetail]
-			if err := s.Get(cmd.Context(), s.Path("agents", id), nil, &a); err != nil {
+			if err := s.Get(ctx, s.Path("agents", id), nil, &a); err != nil {
 				return err
 			}
 			return opts.Print(cli.Doc("agent", a), func() error { return showAgent(opts, a.V) })
-		},
+		}),
 	}
 }
 
@@ -108,16 +104,12 @@ func showAgent(o *cli.Options, a shape.AgentDetail) error {
 		return err
 	}
 	o.ShowPeerNotes(a.Notes)
-	if len(a.Sessions) == 0 {
-		return nil
-	}
-	o.Out.Text("")
 	rows := make([][]string, 0, len(a.Sessions))
 	for _, s := range a.Sessions {
 		rows = append(rows, []string{s.Transport, cli.Dash(cli.Text(s.WorkerID)), cli.Dash(cli.Text(s.WorkerRole)), cli.Dash(s.RemoteAddr),
 			o.Out.When(&s.ConnectedAt), o.Out.When(s.LastFrameAt), s.SessionID})
 	}
-	return o.Out.Table([]string{"TRANSPORT", "WORKER", "ROLE", "REMOTE", "CONNECTED", "LAST FRAME", "SESSION"}, rows)
+	return o.Out.Section([]string{"TRANSPORT", "WORKER", "ROLE", "REMOTE", "CONNECTED", "LAST FRAME", "SESSION"}, rows)
 }
 
 func bracket(s string) string {
@@ -146,20 +138,15 @@ After the master secret is rotated, an agent's token still works but its old sig
 the new one and restart it. All agents of a project share the secret. This command is recorded in the audit log.`,
 		Example: `  signalbox agents secret web-1
   signalbox agents secret web-1 --json`,
-		ValidArgsFunction: cli.FirstArg(completeAgents(opts)),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			s := opts.Scope(cmd.Context())
-			id, err := s.Resolve(cmd.Context(), "agent", args[0])
-			if err != nil {
-				return err
-			}
+		ValidArgsFunction: cli.CompleteEach(completeAgents(opts)),
+		RunE: cli.RunOn(opts, findAgent, func(ctx context.Context, s *cli.Scope, id string, _ []string) error {
 			var answer shape.AgentSecret
-			if err := s.Post(cmd.Context(), s.Path("agents", id, "hmac-secret"), nil, &answer); err != nil {
+			if err := s.Post(ctx, s.Path("agents", id, "hmac-secret"), nil, &answer); err != nil {
 				return err
 			}
 			doc := cli.Doc("agent_id", id).With("hmac_secret", answer.HMACSecret)
 			return opts.Print(doc, opts.Out.Line("export Z4J_HMAC_SECRET=%s", cli.ShellQuote(answer.HMACSecret)))
-		},
+		}),
 	}
 }
 
@@ -170,21 +157,16 @@ func newAgentsRevokeCommand(opts *cli.Options) *cobra.Command {
 		Short: "Permanently revoke an agent's token and close its connections",
 		Example: `  signalbox agents revoke web-1 --yes
   signalbox agents revoke 3f1c --yes --json`,
-		ValidArgsFunction: cli.FirstArg(completeAgents(opts)),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			s := opts.Scope(cmd.Context())
-			id, err := s.Resolve(cmd.Context(), "agent", args[0])
-			if err != nil {
-				return err
-			}
+		ValidArgsFunction: cli.CompleteEach(completeAgents(opts)),
+		RunE: cli.RunOn(opts, findAgent, func(ctx context.Context, s *cli.Scope, id string, args []string) error {
 			if err := confirm.Ask(opts, fmt.Sprintf("Revoke agent %s of project %s? This cannot be undone.", args[0], s.Slug)); err != nil {
 				return err
 			}
-			if err := s.Do(cmd.Context(), http.MethodDelete, s.Path("agents", id), nil, nil, nil); err != nil {
+			if err := s.Do(ctx, http.MethodDelete, s.Path("agents", id), nil, nil, nil); err != nil {
 				return err
 			}
 			return opts.Print(cli.Doc("agent_id", id).With("revoked", true), opts.Out.Line("agent %s revoked", id))
-		},
+		}),
 	}
 	confirm.Add(cmd)
 	return cmd

@@ -24,13 +24,12 @@ agent that reports the engine is always preferred. Without engines the command s
   signalbox agents declare-engines web-1 --clear
   signalbox agents declare-engines web-1 --json`,
 		Args:              cobra.RangeArgs(1, 2),
-		ValidArgsFunction: cli.FirstArg(completeAgents(opts)),
+		ValidArgsFunction: cli.CompleteEach(completeAgents(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if drop && len(args) == 2 {
 				return cli.Usagef("--clear: takes no engines")
 			}
-			s := opts.Scope(cmd.Context())
-			id, err := s.Resolve(cmd.Context(), "agent", args[0])
+			s, id, err := findAgent(cmd.Context(), opts, args[0])
 			if err != nil {
 				return err
 			}

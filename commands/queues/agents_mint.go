@@ -60,7 +60,7 @@ With --if-missing the command can run at every start: it succeeds and changes no
 	cmd.Flags().StringVar(&to.format, "format", cli.FormatShell, "shell: export lines; env: NAME=VALUE lines for an env file")
 	cmd.Flags().StringVar(&to.path, "out", "", "new file for the environment, readable by its owner only; never overwrites")
 	cmd.Flags().BoolVar(&to.groupReadable, "group-readable", false, "let the group of the --out file read it too, for a worker that runs as another user")
-	_ = cmd.RegisterFlagCompletionFunc("format", cobra.FixedCompletions([]string{cli.FormatShell, cli.FormatEnv}, cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("format", cli.Words(cli.FormatShell, cli.FormatEnv))
 	opts.AddIfMissing(cmd, func(args []string) cli.Target { return agentTarget(opts, args[0], to.path) })
 	return cmd
 }

@@ -107,7 +107,7 @@ carries out commands such as cancel, and sends exact retries.`,
 	fs.StringSliceVar(&body.Queues, "queue", nil, "count this queue even if no agent has reported it; repeatable; replaces the list")
 	confirm.Add(cmd)
 	cmd.MarkFlagsMutuallyExclusive("url", "url-file")
-	_ = cmd.RegisterFlagCompletionFunc("engine", cobra.FixedCompletions(engine.Names(), cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("engine", cli.Words(engine.Names()...))
 	return cmd
 }
 

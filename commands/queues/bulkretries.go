@@ -4,9 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"os"
-	"os/signal"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -146,9 +143,9 @@ func newBulkRetriesListCommand(opts *cli.Options) *cobra.Command {
 }
 
 // ResolveBulkRetry settles the project and the id of a bulk retry, which is that of its command.
-func ResolveBulkRetry(o *cli.Options, cmd *cobra.Command, arg string) (*cli.Scope, string, error) {
-	s := o.Scope(cmd.Context())
-	id, err := s.ResolveAs(cmd.Context(), "command", "bulk retry", arg)
+func ResolveBulkRetry(ctx context.Context, o *cli.Options, arg string) (*cli.Scope, string, error) {
+	s := o.Scope(ctx)
+	id, err := s.ResolveAs(ctx, "command", "bulk retry", arg)
 	return s, id, err
 }
 
@@ -185,7 +182,7 @@ A task that timed out or is unconfirmed was sent and may have run: check before 
 			if err := f.CheckLimit(); err != nil {
 				return err
 			}
-			s, id, err := ResolveBulkRetry(opts, cmd, args[0])
+			s, id, err := ResolveBulkRetry(cmd.Context(), opts, args[0])
 			if err != nil {
 				return err
 			}
@@ -231,17 +228,13 @@ retried, 1 if some were not or are unconfirmed, 7 if it timed out. It finishes o
 what has become of them. Ctrl-C stops watching; the bulk retry continues.`,
 		Example: `  signalbox bulk-retries watch 7d2a
   signalbox bulk-retries watch 7d2a --json`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			s, id, err := ResolveBulkRetry(opts, cmd, args[0])
-			if err != nil {
-				return err
-			}
+		RunE: cli.RunOn(opts, ResolveBulkRetry, func(ctx context.Context, s *cli.Scope, id string, _ []string) error {
 			var b cli.Record[shape.BulkRetry]
-			if err := s.Get(cmd.Context(), s.Path("bulk-retry-requests", id), nil, &b); err != nil {
+			if err := s.Get(ctx, s.Path("bulk-retry-requests", id), nil, &b); err != nil {
 				return err
 			}
-			return watchBulkRetry(cmd.Context(), opts, s, b, false)
-		},
+			return watchBulkRetry(ctx, opts, s, b, false)
+		}),
 	}
 }
 
@@ -250,7 +243,7 @@ const bulkProgressEvery = 500 * time.Millisecond
 
 // watchBulkRetry shows progress: the stream of commands says when to look again. With lastOnly it shows one document at the end.
 func watchBulkRetry(ctx context.Context, o *cli.Options, s *cli.Scope, b cli.Record[shape.BulkRetry], lastOnly bool) error {
-	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	ctx, stop := cli.UntilInterrupt(ctx)
 	defer stop()
 	shown, last := "", time.Time{}
 	show := func() error {
@@ -335,7 +328,7 @@ func newBulkRetriesPauseCommand(opts *cli.Options) *cobra.Command {
 		Long: `Pause a bulk retry: no more retries are sent, and it does not time out. Retries that were already sent continue and are
 still counted. Exit code 5 if it has finished.`,
 		Example: `  signalbox bulk-retries pause 7d2a`,
-		RunE:    func(cmd *cobra.Command, args []string) error { return steerBulkRetry(opts, cmd, args) },
+		RunE:    steerBulkRetry(opts, "pause"),
 	}
 }
 
@@ -344,21 +337,19 @@ func newBulkRetriesResumeCommand(opts *cli.Options) *cobra.Command {
 		Use:     "resume BULK_RETRY",
 		Short:   "Resume a paused bulk retry",
 		Example: `  signalbox bulk-retries resume 7d2a`,
-		RunE:    func(cmd *cobra.Command, args []string) error { return steerBulkRetry(opts, cmd, args) },
+		RunE:    steerBulkRetry(opts, "resume"),
 	}
 }
 
-// steerBulkRetry posts to the route that has the command's name.
-func steerBulkRetry(o *cli.Options, cmd *cobra.Command, args []string) error {
-	s, id, err := ResolveBulkRetry(o, cmd, args[0])
-	if err != nil {
-		return err
-	}
-	var b cli.Record[shape.BulkRetry]
-	if err := s.Post(cmd.Context(), s.Path("bulk-retry-requests", id, cmd.Name()), nil, &b); err != nil {
-		return err
-	}
-	return showBulkRetry(o, b)
+// steerBulkRetry is the RunE that posts to the route of a verb.
+func steerBulkRetry(o *cli.Options, verb string) func(*cobra.Command, []string) error {
+	return cli.RunOn(o, ResolveBulkRetry, func(ctx context.Context, s *cli.Scope, id string, _ []string) error {
+		var b cli.Record[shape.BulkRetry]
+		if err := s.Post(ctx, s.Path("bulk-retry-requests", id, verb), nil, &b); err != nil {
+			return err
+		}
+		return showBulkRetry(o, b)
+	})
 }
 
 func newBulkRetriesCancelCommand(opts *cli.Options) *cobra.Command {
@@ -369,20 +360,16 @@ func newBulkRetriesCancelCommand(opts *cli.Options) *cobra.Command {
 		Long: `Cancel a bulk retry: waiting tasks and undelivered commands are cancelled. Retries that were already sent continue and
 are still counted. Exit code 5 if it has finished.`,
 		Example: `  signalbox bulk-retries cancel 7d2a --yes`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			s, id, err := ResolveBulkRetry(opts, cmd, args[0])
-			if err != nil {
-				return err
-			}
+		RunE: cli.RunOn(opts, ResolveBulkRetry, func(ctx context.Context, s *cli.Scope, id string, _ []string) error {
 			if err := confirm.Ask(opts, fmt.Sprintf("Cancel bulk retry %s?", id)); err != nil {
 				return err
 			}
 			var b cli.Record[shape.BulkRetry]
-			if err := s.Post(cmd.Context(), s.Path("bulk-retry-requests", id, "cancel"), nil, &b); err != nil {
+			if err := s.Post(ctx, s.Path("bulk-retry-requests", id, "cancel"), nil, &b); err != nil {
 				return err
 			}
 			return showBulkRetry(opts, b)
-		},
+		}),
 	}
 	confirm.Add(cmd)
 	return cmd

@@ -225,7 +225,7 @@ when some were not, 7 when it timed out.`,
 	filter.add(cmd)
 	confirm.Add(cmd)
 	fs := cmd.Flags()
-	fs.StringVar(&agentName, "agent", "", "agent that retries them: name, id or unique id prefix (default: any that can)")
+	cli.NameVar(cmd, &agentName, "agent", "agent that retries them: name, id or unique id prefix (default: any that can)", completeAgents(opts))
 	fs.StringVar(&key, "idempotency-key", "", "key that makes the request safe to repeat; 1 to 200 characters, unique in the project")
 	fs.IntVar(&most, "max", 1000, "maximum number of tasks, 1 to 10000; oldest first")
 	fs.IntVar(&exactly, "count", 0, "start only when exactly this many tasks match")
@@ -234,7 +234,6 @@ when some were not, 7 when it timed out.`,
 	fs.BoolVar(&recorded, "recorded-arguments", false, "where Celery has not kept a task's arguments, use the recorded ones unless they are masked or truncated")
 	fs.BoolVar(&dryRun, "dry-run", false, "count and show the tasks, without retrying them")
 	fs.BoolVar(&wait, "wait", false, "show the progress and wait until it finishes")
-	_ = cmd.RegisterFlagCompletionFunc("agent", completeAgents(opts))
 	return cmd
 }
 

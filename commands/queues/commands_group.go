@@ -1,6 +1,7 @@
 package queues
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -104,7 +105,7 @@ func newCommandsShowCommand(opts *cli.Options, addHint errorHinter) *cobra.Comma
 		Example: `  signalbox commands show 7d2a
   signalbox commands show 7d2a91c4-0b0e-4b7e-9c58-5a1d0d1b7f10 --json`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, id, err := ResolveCommand(opts, cmd, args[0])
+			s, id, err := FindCommand(cmd.Context(), opts, args[0])
 			if err != nil {
 				return addHint(opts, cmd, args[0], err)
 			}
@@ -117,23 +118,11 @@ func newCommandsShowCommand(opts *cli.Options, addHint errorHinter) *cobra.Comma
 	}
 }
 
-// ResolveCommand turns the id prefix of a command into its full id.
-func ResolveCommand(o *cli.Options, cmd *cobra.Command, arg string) (*cli.Scope, string, error) {
-	s := o.Scope(cmd.Context())
-	id, err := s.Resolve(cmd.Context(), "command", arg)
-	return s, id, err
-}
-
 // agentNames are the names of a project's agents by id.
 type agentNames map[string]string
 
 // of is the name of an agent, its id where the name is not known.
-func (n agentNames) of(id string) string {
-	if name := n[id]; name != "" {
-		return name
-	}
-	return id
-}
+func (n agentNames) of(id string) string { return cmp.Or(n[id], id) }
 
 // fetchAgentNames asks for the names. They only help to read: without them, ids are shown.
 func fetchAgentNames(ctx context.Context, s *cli.Scope) agentNames {
@@ -188,20 +177,16 @@ func newCommandsCancelCommand(opts *cli.Options) *cobra.Command {
 		Long: `Cancel a command that is pending or dispatched. A dispatched command may already be running: cancelling it only
 updates the record, and a later result is ignored. Exit code 5 when it is already finished.`,
 		Example: `  signalbox commands cancel 7d2a --yes`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			s, id, err := ResolveCommand(opts, cmd, args[0])
-			if err != nil {
-				return err
-			}
+		RunE: cli.RunOn(opts, FindCommand, func(ctx context.Context, s *cli.Scope, id string, _ []string) error {
 			if err := confirm.Ask(opts, fmt.Sprintf("Cancel command %s?", id)); err != nil {
 				return err
 			}
 			var c cli.Record[shape.Command]
-			if err := s.Post(cmd.Context(), s.Path("commands", id, "cancel"), nil, &c); err != nil {
+			if err := s.Post(ctx, s.Path("commands", id, "cancel"), nil, &c); err != nil {
 				return err
 			}
-			return showCommand(cmd.Context(), opts, s, c)
-		},
+			return showCommand(ctx, opts, s, c)
+		}),
 	}
 	confirm.Add(cmd)
 	return cmd
@@ -209,5 +194,5 @@ updates the record, and a later result is ignored. Exit code 5 when it is alread
 
 func addActionFilter(f *cli.Filters, cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.Action, "action", "", "only this action, such as retry_task")
-	_ = cmd.RegisterFlagCompletionFunc("action", cobra.FixedCompletions(actionNames(), cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("action", cli.Words(actionNames()...))
 }

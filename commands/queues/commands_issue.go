@@ -6,10 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
-	"os/signal"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -63,11 +60,10 @@ func (f *issueFlags) add(cmd *cobra.Command, opts *cli.Options, defaultAgent str
 // addWithoutWait is for a command that always waits.
 func (f *issueFlags) addWithoutWait(cmd *cobra.Command, opts *cli.Options, defaultAgent string) {
 	fs := cmd.Flags()
-	fs.StringVar(&f.agent, "agent", "", "agent: name, id or unique id prefix (default: "+defaultAgent+")")
+	cli.NameVar(cmd, &f.agent, "agent", "agent: name, id or unique id prefix (default: "+defaultAgent+")", completeAgents(opts))
 	cli.DurationVar(fs, &f.timeout, "timeout", time.Minute,
 		"how long to wait for the result before exit code 7; the command continues. --deadline adds to the default")
 	cli.DurationVar(fs, &f.deadline, "deadline", 0, "time for an agent to receive the command, and again to respond; 1s to 24h (default: agent.command_timeout, 60s)")
-	_ = cmd.RegisterFlagCompletionFunc("agent", completeAgents(opts))
 }
 
 // settle checks the times, and lets the default wait outlast the deadline and the time that the effect takes to show.
@@ -92,6 +88,12 @@ type issueVerb struct {
 	request                   func(cmd *cobra.Command) (issueRequest, error)
 	// expand replaces the shortened task ids in its flags.
 	expand func(ctx context.Context, s *cli.Scope)
+}
+
+// asking makes the destructive one of some sibling verbs.
+func (v issueVerb) asking(question string) issueVerb {
+	v.question, v.example = question, v.example+" --yes"
+	return v
 }
 
 const issueLong = `Issue a command to an agent. The command is stored before this returns and survives restarts of either side.
@@ -165,7 +167,7 @@ func newIssueVerbCommand(opts *cli.Options, verb issueVerb) *cobra.Command {
 // issue sends the request and shows what became of it.
 func issue(ctx context.Context, o *cli.Options, req issueRequest, f issueFlags) error {
 	s := o.Scope(ctx)
-	agentID, err := namedAgent(ctx, s, f.agent)
+	agentID, err := resolveFlag(ctx, s, "agent", f.agent)
 	if err != nil {
 		return err
 	}
@@ -206,9 +208,9 @@ func issue(ctx context.Context, o *cli.Options, req issueRequest, f issueFlags) 
 }
 
 // postCommand issues a command. offline tells that it was kept for an agent that is away.
-func postCommand(ctx context.Context, s *cli.Scope, agentID string, req issueRequest,
+func postCommand(ctx context.Context, s *cli.Scope, agentID shape.UUID, req issueRequest,
 	f issueFlags) (c cli.Record[shape.Command], offline bool, err error) {
-	*req.body.Options() = shape.CommandOptions{AgentID: shape.UUID(agentID), IdempotencyKey: f.idempotencyKey,
+	*req.body.Options() = shape.CommandOptions{AgentID: agentID, IdempotencyKey: f.idempotencyKey,
 		TimeoutSeconds: int(f.deadline / time.Second)}
 	path := s.Path("commands")
 	if req.route != "" {
@@ -237,7 +239,7 @@ func keptCommand(ctx context.Context, s *cli.Scope, offline error) (cli.Record[s
 
 // waitFor follows the command until it is finished, shows it, and returns its outcome as the exit.
 func waitFor(ctx context.Context, o *cli.Options, s *cli.Scope, c cli.Record[shape.Command], timeout time.Duration) error {
-	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	ctx, stop := cli.UntilInterrupt(ctx)
 	defer stop()
 	waitCtx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

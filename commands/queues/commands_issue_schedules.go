@@ -1,6 +1,7 @@
 package queues
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/google/uuid"
@@ -64,10 +65,7 @@ The id is generated unless you set --fire-id.`,
 			if !ok {
 				return issueRequest{}, cli.Usagef("--fire-id: %q is not a UUID", fireID)
 			}
-			if name == "" {
-				name = scheduleID
-			}
-			payload := map[string]any{"schedule_id": scheduleID, "schedule_name": name, "task_name": task, "engine": engine,
+			payload := map[string]any{"schedule_id": scheduleID, "schedule_name": cmp.Or(name, scheduleID), "task_name": task, "engine": engine,
 				"queue": cli.OrNull(queue), "args": args.Value(), "kwargs": kwargs.Value(), "fire_id": id,
 				"scheduled_for": scheduled.Format(time.RFC3339Nano), "fired_at": now.Format(time.RFC3339Nano)}
 			return genericRequest("schedule.fire", "schedule", scheduleID, payload)
@@ -97,29 +95,14 @@ func scheduleTriggerVerb() issueVerb {
 	}
 }
 
-// scheduleSwitchVerb is enable or disable.
-func scheduleSwitchVerb(word string) issueVerb {
+// scheduleVerb is an action that needs nothing but the schedule.
+func scheduleVerb(word, short string) issueVerb {
 	var ref scheduleRef
-	verb := issueVerb{
-		use: "schedule-" + word, short: "Enable a schedule",
+	return issueVerb{
+		use: "schedule-" + word, short: short,
 		example: "  signalbox commands issue schedule-" + word + " --agent web-1 --scheduler celery-beat --schedule-id 12",
 		flags:   ref.add,
 		request: func(*cobra.Command) (issueRequest, error) { return ref.request("schedule." + word) },
-	}
-	if word == "disable" {
-		verb.short = "Disable a schedule"
-	}
-	return verb
-}
-
-func scheduleDeleteVerb() issueVerb {
-	var ref scheduleRef
-	return issueVerb{
-		use: "schedule-delete", short: "Delete a schedule from the agent's scheduler",
-		example:  "  signalbox commands issue schedule-delete --agent web-1 --scheduler celery-beat --schedule-id 12 --yes",
-		question: "Delete the schedule?",
-		flags:    ref.add,
-		request:  func(*cobra.Command) (issueRequest, error) { return ref.request("schedule.delete") },
 	}
 }
 
@@ -142,13 +125,13 @@ func scheduleResyncVerb() issueVerb {
 
 // scheduleExternalVerb is activate or control of the external schedule projection. Its parameters are a closed set that
 // belongs to a projection in progress, so they are passed as one object.
-func scheduleExternalVerb(word string) issueVerb {
+func scheduleExternalVerb(word, short string) issueVerb {
 	var (
 		owner   string
 		payload = cli.JSONFlag{Kind: '{'}
 	)
-	verb := issueVerb{
-		use: "schedule-external-" + word, short: "Start the external schedule projection of an agent",
+	return issueVerb{
+		use: "schedule-external-" + word, short: short,
 		example:  "  signalbox commands issue schedule-external-" + word + ` --agent web-1 --owner beat-1 --payload '{"scheduler":"celery-beat", …}' --yes`,
 		question: "Issue it with the parameters as given?",
 		flags: func(cmd *cobra.Command) {
@@ -160,8 +143,4 @@ func scheduleExternalVerb(word string) issueVerb {
 			return genericRequest("schedule.external."+word, "scheduler", owner, rawPayload(&payload))
 		},
 	}
-	if word == "control" {
-		verb.short = "Change a schedule of the external schedule projection"
-	}
-	return verb
 }

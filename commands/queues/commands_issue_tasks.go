@@ -18,10 +18,14 @@ import (
 func issueVerbs() []issueVerb {
 	return []issueVerb{
 		retryTaskVerb(), cancelTaskVerb(), requeueDeadLetterVerb(), bulkRetryVerb(), submitTaskVerb(), reconcileTaskVerb(),
-		purgeQueueVerb(), restartWorkerVerb(), poolResizeVerb(), consumerVerb("add-consumer"), consumerVerb("cancel-consumer"),
+		purgeQueueVerb(), restartWorkerVerb(), poolResizeVerb(),
+		consumerVerb("add-consumer", "Make a worker consume from a queue"),
+		consumerVerb("cancel-consumer", "Make a worker stop consuming from a queue").asking("Stop the worker consuming from the queue?"),
 		rateLimitVerb(), deadLetterListVerb(),
-		scheduleFireVerb(), scheduleTriggerVerb(), scheduleSwitchVerb("enable"), scheduleSwitchVerb("disable"),
-		scheduleDeleteVerb(), scheduleResyncVerb(), scheduleExternalVerb("activate"), scheduleExternalVerb("control"),
+		scheduleFireVerb(), scheduleTriggerVerb(), scheduleVerb("enable", "Enable a schedule"), scheduleVerb("disable", "Disable a schedule"),
+		scheduleVerb("delete", "Delete a schedule from the agent's scheduler").asking("Delete the schedule?"), scheduleResyncVerb(),
+		scheduleExternalVerb("activate", "Start the external schedule projection of an agent"),
+		scheduleExternalVerb("control", "Change a schedule of the external schedule projection"),
 		rawVerb(),
 	}
 }
@@ -297,7 +301,7 @@ func rawVerb() issueVerb {
 			cmd.Flags().StringVar(&targetID, "target-id", "", "id of the target (default: what the payload implies)")
 			cmd.Flags().Var(&payload, "payload", "payload as a JSON object")
 			mustRequire(cmd, "action")
-			_ = cmd.RegisterFlagCompletionFunc("action", cobra.FixedCompletions(actionNames(), cobra.ShellCompDirectiveNoFileComp))
+			_ = cmd.RegisterFlagCompletionFunc("action", cli.Words(actionNames()...))
 		},
 		request: func(*cobra.Command) (issueRequest, error) {
 			return genericRequest(action, targetType, targetID, rawPayload(&payload))

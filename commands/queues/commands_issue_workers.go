@@ -113,10 +113,10 @@ func poolResizeVerb() issueVerb {
 	}
 }
 
-func consumerVerb(route string) issueVerb {
+func consumerVerb(route, short string) issueVerb {
 	var worker, queue, engine string
-	verb := issueVerb{
-		use: route, short: "Make a worker consume from a queue",
+	return issueVerb{
+		use: route, short: short,
 		example: "  signalbox commands issue " + route + " --agent web-1 --worker celery@host --queue mail",
 		flags: func(cmd *cobra.Command) {
 			addWorker(cmd, &worker)
@@ -129,12 +129,6 @@ func consumerVerb(route string) issueVerb {
 			return issueRequest{route: route, body: body}, nil
 		},
 	}
-	if route == "cancel-consumer" {
-		verb.short = "Make a worker stop consuming from a queue"
-		verb.question = "Stop the worker consuming from the queue?"
-		verb.example += " --yes"
-	}
-	return verb
 }
 
 // rateForm is the form of a rate limit (agents E.9).

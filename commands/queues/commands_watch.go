@@ -45,7 +45,7 @@ func newCommandsWatchCommand(opts *cli.Options) *cobra.Command {
 			}
 			st.Query = bind.Values(query)
 			return opts.Follow(cmd.Context(), st, w.Limit, func(rec *cli.StreamRecord) error {
-				if err := showTransition(opts, rec); err != nil {
+				if err := opts.PrintRecord(rec, showTransition); err != nil {
 					return err
 				}
 				if one && rec.Type == "transition" && (shape.Command{Status: rec.Status}).Terminal() {
@@ -63,13 +63,6 @@ func newCommandsWatchCommand(opts *cli.Options) *cobra.Command {
 }
 
 func showTransition(o *cli.Options, rec *cli.StreamRecord) error {
-	if o.JSON {
-		return o.Out.NDJSON(rec)
-	}
-	if rec.Type == "gap" {
-		o.Out.Say("gap: %s", cli.GapText(rec.Reason))
-		return nil
-	}
 	c := rec.Command.V
 	line := o.Out.Stamp(&rec.At) + "  " + cli.ShortID(c.ID) + "  " + cli.Pad(rec.EventWord(), 11) + "  " + cli.Pad(rec.Status, 10) + "  " +
 		cli.OneLine(c.Action+" "+targetText(c))

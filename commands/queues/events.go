@@ -125,7 +125,7 @@ func newEventsTailCommand(opts *cli.Options) *cobra.Command {
 			if st.Query, err = f.query(cmd, s, since); err != nil {
 				return err
 			}
-			return opts.Follow(cmd.Context(), st, w.Limit, func(rec *cli.StreamRecord) error { return showEvent(opts, rec) })
+			return opts.Follow(cmd.Context(), st, w.Limit, func(rec *cli.StreamRecord) error { return opts.PrintRecord(rec, showEvent) })
 		},
 	}
 	w.Add(cmd)
@@ -135,13 +135,6 @@ func newEventsTailCommand(opts *cli.Options) *cobra.Command {
 }
 
 func showEvent(o *cli.Options, rec *cli.StreamRecord) error {
-	if o.JSON {
-		return o.Out.NDJSON(rec)
-	}
-	if rec.Type == "gap" {
-		o.Out.Say("gap: %s", cli.GapText(rec.Reason))
-		return nil
-	}
 	e, err := rec.TaskEvent()
 	if err != nil {
 		return err

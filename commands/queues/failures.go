@@ -94,13 +94,6 @@ func failureCount(g *shape.Failure) string {
 	return fmt.Sprintf("%d (%d in all)", g.InPeriod.Failures, g.Failures)
 }
 
-// resolveFailure makes the scope and finds the group that an argument means.
-func resolveFailure(ctx context.Context, o *cli.Options, arg string) (*cli.Scope, string, error) {
-	s := o.Scope(ctx)
-	id, err := s.Resolve(ctx, "failure", arg)
-	return s, id, err
-}
-
 func newFailuresShowCommand(opts *cli.Options) *cobra.Command {
 	var latest int
 	var f cli.Filters
@@ -118,16 +111,16 @@ func newFailuresShowCommand(opts *cli.Options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			s, id, err := resolveFailure(cmd.Context(), opts, args[0])
+			s, id, err := findFailure(cmd.Context(), opts, args[0])
 			if err != nil {
 				return err
 			}
-			var g cli.Record[shape.FailureDetail]
 			query := bind.Values(shape.FailureQuery{Latest: &latest, Since: since, Until: until})
+			var g cli.Record[shape.FailureDetail]
 			if err := s.Get(cmd.Context(), s.Path("failures", id), query, &g); err != nil {
 				return err
 			}
-			return opts.Print(cli.Doc("failure", g), func() error { return showFailure(opts, &g.V) })
+			return opts.Print(cli.Doc("failure", g), func() error { return showFailure(opts, g.V) })
 		},
 	}
 	f.AddSince(cmd)
@@ -145,7 +138,7 @@ func sharesText(shares []shape.TaskShare) string {
 	return truncate.FitRunes(strings.Join(parts, ", "), 120)
 }
 
-func showFailure(o *cli.Options, g *shape.FailureDetail) error {
+func showFailure(o *cli.Options, g shape.FailureDetail) error {
 	task := g.Engine + ":" + g.TaskName
 	if g.CatchAll {
 		task = otherFailures
@@ -172,16 +165,13 @@ func showFailure(o *cli.Options, g *shape.FailureDetail) error {
 	if tb := cli.Text(g.SampleTraceback); tb != "" {
 		o.Out.Text("\n%s", cli.Printable(tb))
 	}
-	if len(g.Latest) == 0 {
-		return nil
-	}
-	o.Out.Text("\nFailures, newest first; `signalbox tasks show TASK` shows details:")
 	table := make([][]string, 0, len(g.Latest))
 	for _, f := range g.Latest {
 		table = append(table, []string{o.Out.When(&f.OccurredAt), f.Engine + ":" + f.TaskID, cli.Dash(cli.Text(f.TaskName)),
 			cli.Dash(cli.Text(f.TaskState)), cli.Dash(truncate.FitRunes(f.Arguments, 60))})
 	}
-	return o.Out.Table([]string{"FAILED", "TASK", "NAME", "STATE NOW", "ARGUMENTS"}, table)
+	return o.Out.Titled("Failures, newest first; `signalbox tasks show TASK` shows details:",
+		[]string{"FAILED", "TASK", "NAME", "STATE NOW", "ARGUMENTS"}, table)
 }
 
 func newFailuresStateCommand(opts *cli.Options, verb, short, long string) *cobra.Command {
@@ -190,13 +180,9 @@ func newFailuresStateCommand(opts *cli.Options, verb, short, long string) *cobra
 		Short:   short,
 		Long:    long,
 		Example: "  signalbox failures " + verb + " 5d1a\n  signalbox failures " + verb + " 5d1a --json",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			s, id, err := resolveFailure(cmd.Context(), opts, args[0])
-			if err != nil {
-				return err
-			}
+		RunE: cli.RunOn(opts, findFailure, func(ctx context.Context, s *cli.Scope, id string, _ []string) error {
 			var g cli.Record[shape.ChangedFailure]
-			if err := s.Post(cmd.Context(), s.Path("failures", id, verb), nil, &g); err != nil {
+			if err := s.Post(ctx, s.Path("failures", id, verb), nil, &g); err != nil {
 				return err
 			}
 			warnOfUndone(opts, g.V.Undone)
@@ -205,7 +191,7 @@ func newFailuresStateCommand(opts *cli.Options, verb, short, long string) *cobra
 					cli.Dash(cli.OneLine(g.V.ExceptionClass)))
 				return nil
 			})
-		},
+		}),
 	}
 }
 

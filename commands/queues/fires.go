@@ -54,12 +54,8 @@ func newFiresListCommand(opts *cli.Options) *cobra.Command {
 				}
 				s := opts.Scope(cmd.Context())
 				query := shape.FiresQuery{Status: f.State, Since: shape.Timestamp(since)}
-				if schedule != "" {
-					id, err := s.Resolve(cmd.Context(), "schedule", schedule)
-					if err != nil {
-						return nil, err
-					}
-					query.ScheduleID = shape.UUID(id)
+				if query.ScheduleID, err = resolveFlag(cmd.Context(), s, "schedule", schedule); err != nil {
+					return nil, err
 				}
 				return cli.FetchPages[shape.Fire](cmd.Context(), s, s.Path("fires"), bind.Values(query), &f)
 			},
@@ -67,7 +63,7 @@ func newFiresListCommand(opts *cli.Options) *cobra.Command {
 			Row: func(r shape.Fire) []string {
 				return []string{cli.ShortID(r.FireID), r.ScheduleName, r.StatusText(), r.Origin, opts.Out.When(&r.ScheduledFor),
 					cli.Dash(latencyText(r.LatencyMS)), cli.Dash(truncate.FitRunes(cli.Text(cmp.Or(r.ErrorMessage, r.TaskError)), 64)),
-					cli.Dash(runOutcome(opts, r.TaskState, r.TaskLost))}
+					cli.Dash(runOutcome(r.TaskState, r.TaskLost))}
 			},
 		}),
 	}
@@ -86,40 +82,30 @@ func latencyText(ms *int64) string {
 	return (time.Duration(*ms) * time.Millisecond).String()
 }
 
-// resolveFire makes the scope and finds the fire that an argument means.
-func resolveFire(ctx context.Context, o *cli.Options, arg string) (*cli.Scope, string, error) {
-	s := o.Scope(ctx)
-	id, err := s.Resolve(ctx, "fire", arg)
-	return s, id, err
-}
-
 func newFiresShowCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show FIRE",
 		Short: "Show a scheduled run",
 		Example: `  signalbox fires show 7d2a
   signalbox fires show 7d2a --json`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			s, id, err := resolveFire(cmd.Context(), opts, args[0])
-			if err != nil {
+		RunE: cli.RunOn(opts, findFire, func(ctx context.Context, s *cli.Scope, id string, _ []string) error {
+			var v cli.Record[shape.Fire]
+			if err := s.Get(ctx, s.Path("fires", id), nil, &v); err != nil {
 				return err
 			}
-			var f cli.Record[shape.Fire]
-			if err := s.Get(cmd.Context(), s.Path("fires", id), nil, &f); err != nil {
-				return err
-			}
-			return opts.Print(cli.Doc("fire", f), func() error {
-				v := f.V
-				return opts.Out.Facts(
-					[2]string{"fire", v.FireID}, [2]string{"schedule", v.ScheduleName + " (" + v.ScheduleID + ")"}, [2]string{"engine", v.Engine},
-					[2]string{"state", v.StatusText()}, [2]string{"origin", v.Origin}, [2]string{"scheduled for", opts.Out.When(&v.ScheduledFor)},
-					[2]string{"fired", opts.Out.When(&v.FiredAt)}, [2]string{"acked", opts.Out.When(v.AckedAt)},
-					[2]string{"latency", latencyText(v.LatencyMS)}, [2]string{"finished", opts.Out.When(v.FinishedAt)},
-					[2]string{"command", cli.Text(v.CommandID)}, [2]string{"task", cli.Text(v.TaskID)}, [2]string{"outcome", runOutcome(opts, v.TaskState, v.TaskLost)},
-					[2]string{"error", strings.TrimSpace(cli.Text(cmp.Or(v.ErrorMessage, v.TaskError)) + " " + bracket(cli.Text(v.ErrorCode)))})
-			})
-		},
+			return opts.Print(cli.Doc("fire", v), func() error { return showFire(opts, v.V) })
+		}),
 	}
+}
+
+func showFire(o *cli.Options, v shape.Fire) error {
+	return o.Out.Facts(
+		[2]string{"fire", v.FireID}, [2]string{"schedule", v.ScheduleName + " (" + v.ScheduleID + ")"}, [2]string{"engine", v.Engine},
+		[2]string{"state", v.StatusText()}, [2]string{"origin", v.Origin}, [2]string{"scheduled for", o.Out.When(&v.ScheduledFor)},
+		[2]string{"fired", o.Out.When(&v.FiredAt)}, [2]string{"acked", o.Out.When(v.AckedAt)},
+		[2]string{"latency", latencyText(v.LatencyMS)}, [2]string{"finished", o.Out.When(v.FinishedAt)},
+		[2]string{"command", cli.Text(v.CommandID)}, [2]string{"task", cli.Text(v.TaskID)}, [2]string{"outcome", runOutcome(v.TaskState, v.TaskLost)},
+		[2]string{"error", strings.TrimSpace(cli.Text(cmp.Or(v.ErrorMessage, v.TaskError)) + " " + bracket(cli.Text(v.ErrorCode)))})
 }
 
 func newFiresExplainCommand(opts *cli.Options) *cobra.Command {
@@ -130,35 +116,28 @@ func newFiresExplainCommand(opts *cli.Options) *cobra.Command {
 can or cannot, what happens next and when. If it was sent to an agent, its command is explained too.`,
 		Example: `  signalbox fires explain 7d2a
   signalbox fires explain 7d2a --json`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			s, id, err := resolveFire(cmd.Context(), opts, args[0])
-			if err != nil {
-				return err
-			}
+		RunE: cli.RunOn(opts, findFire, func(ctx context.Context, s *cli.Scope, id string, _ []string) error {
 			var e cli.Record[shape.FireExplanation]
-			if err := s.Get(cmd.Context(), s.Path("fires", id, "explain"), nil, &e); err != nil {
+			if err := s.Get(ctx, s.Path("fires", id, "explain"), nil, &e); err != nil {
 				return err
 			}
 			return opts.Print(cli.Doc("explanation", e), func() error { return showFireExplanation(opts, e.V) })
-		},
+		}),
 	}
 }
 
 func showFireExplanation(o *cli.Options, e shape.FireExplanation) error {
 	o.SaySentences(e.Summary, e.Sentences)
-	if len(e.Candidates) > 0 {
-		o.Out.Text("\nAgents of the project:")
-		rows := make([][]string, 0, len(e.Candidates))
-		for _, c := range e.Candidates {
-			engines := strings.Join(c.Engines, ",")
-			if c.Declared {
-				engines += " (declared)"
-			}
-			rows = append(rows, []string{c.Name, c.State, cli.Dash(engines), cli.YesNo(c.Eligible), c.Reason})
+	rows := make([][]string, 0, len(e.Candidates))
+	for _, c := range e.Candidates {
+		engines := strings.Join(c.Engines, ",")
+		if c.Declared {
+			engines += " (declared)"
 		}
-		if err := o.Out.Table([]string{"AGENT", "STATE", "ENGINES", "ELIGIBLE", "REASON"}, rows); err != nil {
-			return err
-		}
+		rows = append(rows, []string{c.Name, c.State, cli.Dash(engines), cli.YesNo(c.Eligible), c.Reason})
+	}
+	if err := o.Out.Titled("Agents of the project:", []string{"AGENT", "STATE", "ENGINES", "ELIGIBLE", "REASON"}, rows); err != nil {
+		return err
 	}
 	sayNext(o, &e.Next)
 	return nil
@@ -184,27 +163,24 @@ func newSchedulesExplainCommand(opts *cli.Options) *cobra.Command {
 what its buffered runs are waiting for.`,
 		Example: `  signalbox schedules explain nightly-report
   signalbox schedules explain 3f1c --json`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			s := opts.Scope(cmd.Context())
-			id, err := s.Resolve(cmd.Context(), "schedule", args[0])
-			if err != nil {
-				return err
-			}
+		RunE: cli.RunOn(opts, findSchedule, func(ctx context.Context, s *cli.Scope, id string, _ []string) error {
 			var e cli.Record[shape.ScheduleExplanation]
-			if err := s.Get(cmd.Context(), s.Path("schedules", id, "explain"), nil, &e); err != nil {
+			if err := s.Get(ctx, s.Path("schedules", id, "explain"), nil, &e); err != nil {
 				return err
 			}
-			return opts.Print(cli.Doc("explanation", e), func() error {
-				opts.SaySentences(e.V.Summary, e.V.Sentences)
-				sayNext(opts, &e.V.Next)
-				return nil
-			})
-		},
+			return opts.Print(cli.Doc("explanation", e), func() error { return showScheduleExplanation(opts, e.V) })
+		}),
 	}
 }
 
+func showScheduleExplanation(o *cli.Options, e shape.ScheduleExplanation) error {
+	o.SaySentences(e.Summary, e.Sentences)
+	sayNext(o, &e.Next)
+	return nil
+}
+
 // runOutcome is the state of a scheduled run's task, as the list of tasks writes it.
-func runOutcome(o *cli.Options, state *string, lost bool) string {
+func runOutcome(state *string, lost bool) string {
 	if lost {
 		return task.LossLabel(task.Lost)
 	}

@@ -50,9 +50,7 @@ The exit code is 0 when the queue was purged, 1 when the purge was refused or fa
 				return err
 			}
 			name := cmp.Or(q.Name, args[0])
-			if engine == "" {
-				engine = q.Engine
-			}
+			engine = cmp.Or(engine, q.Engine)
 			if !given && q.PendingCount != nil {
 				depth = int(*q.PendingCount)
 			}
@@ -72,12 +70,11 @@ The exit code is 0 when the queue was purged, 1 when the purge was refused or fa
 	}
 	fs := cmd.Flags()
 	fs.StringVar(&engine, "engine", "", "engine of the queue, when several have one of this name")
-	fs.StringVar(&f.agent, "agent", "", "agent: name, id or unique id prefix (default: the server, or the project's only agent)")
+	cli.NameVar(cmd, &f.agent, "agent", "agent: name, id or unique id prefix (default: the server, or the project's only agent)", completeAgents(opts))
 	fs.IntVar(&depth, "depth", 0, "number of waiting tasks that you expect (default: as last measured)")
 	fs.BoolVarP(&yes, "yes", "y", false, "do not ask for the name of the queue")
 	fs.BoolVar(&force, "force", false, "purge regardless of the current depth")
 	cli.DurationVar(fs, &f.timeout, "timeout", time.Minute, "how long to wait for the result")
-	_ = cmd.RegisterFlagCompletionFunc("agent", completeAgents(opts))
 	return cmd
 }
 
@@ -87,7 +84,7 @@ func findQueue(ctx context.Context, s *cli.Scope, name, engine string) (shape.Qu
 	if err := s.Get(ctx, s.Path("queues"), bind.Values(shape.FleetQuery{Search: name}), &all); err != nil {
 		return shape.Queue{}, err
 	}
-	found := cli.Keep(all, len(all), func(q shape.Queue) bool {
+	found := cli.Keep(all, func(q shape.Queue) bool {
 		return (q.Name == name || q.ID == name) && (engine == "" || q.Engine == engine)
 	})
 	switch len(found) {
@@ -142,11 +139,11 @@ func askName(o *cli.Options, yes bool, name string, depth int, force bool) error
 
 // purge issues the command and waits for its result.
 func purge(ctx context.Context, o *cli.Options, s *cli.Scope, body shape.PurgeQueue, f issueFlags) error {
-	agentID, err := namedAgent(ctx, s, f.agent)
+	agentID, err := resolveFlag(ctx, s, "agent", f.agent)
 	if err != nil {
 		return err
 	}
-	body.AgentID = shape.UUID(agentID)
+	body.AgentID = agentID
 	var c cli.Record[shape.Command]
 	if err := s.Post(ctx, s.Path("commands", "purge-queue"), body, &c); err != nil {
 		if fault.Is(err, fault.AgentOffline) {

@@ -26,14 +26,9 @@ func (f *skipFlags) addForIDs(cmd *cobra.Command) {
 }
 
 // given has only the flags that were typed, so that a request still matches the idempotency key that an earlier version stored.
-func (f *skipFlags) given(cmd *cobra.Command) (o shape.SkipOptions) {
-	if cmd.Flags().Changed("skip-retried") {
-		o.SkipRetried = &f.Retried
-	}
-	if cmd.Flags().Changed("skip-unconfirmed") {
-		o.SkipUnconfirmed = &f.Unconfirmed
-	}
-	return o
+func (f *skipFlags) given(cmd *cobra.Command) shape.SkipOptions {
+	return shape.SkipOptions{SkipRetried: cli.IfChanged(cmd, "skip-retried", f.Retried),
+		SkipUnconfirmed: cli.IfChanged(cmd, "skip-unconfirmed", f.Unconfirmed)}
 }
 
 // skippedLines lists what a bulk retry would leave out, and how to include the tasks in doubt.

@@ -83,11 +83,7 @@ func newAutomationShowCommand(opts *cli.Options) *cobra.Command {
 		Use:     "show RULE",
 		Short:   "Show an automation rule, its budget and its circuit breaker",
 		Example: "  signalbox rules show smtp\n  signalbox rules show smtp --json",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			_, found, err := FindRule(cmd.Context(), opts, args[0])
-			if err != nil {
-				return err
-			}
+		RunE: cli.RunOn(opts, FindRule, func(ctx context.Context, _ *cli.Scope, found cli.Record[shape.AutomationRule], _ []string) error {
 			r, d := &found.V, &found.V.Definition
 			opts.Warn(r.Warnings)
 			return opts.Print(cli.Doc("rule", found), func() error {
@@ -95,7 +91,7 @@ func newAutomationShowCommand(opts *cli.Options) *cobra.Command {
 				if r.StoppedAt != nil {
 					breaker = fmt.Sprintf("stopped it %s: %s", opts.Out.Relative(r.StoppedAt), cli.Text(r.StoppedReason))
 				}
-				err = opts.Out.Facts([2]string{"name", d.Name}, [2]string{"id", r.ID}, [2]string{"rule", r.Sentence}, [2]string{"state", r.State},
+				err := opts.Out.Facts([2]string{"name", d.Name}, [2]string{"id", r.ID}, [2]string{"rule", r.Sentence}, [2]string{"state", r.State},
 					[2]string{"budget", fmt.Sprintf("%d of %d used in the last hour", r.ActedLastHour, d.BudgetPerHour)},
 					[2]string{"circuit breaker", breaker}, [2]string{"acts as", r.MadeByName}, [2]string{"last run", opts.Out.When(r.LastRunAt)})
 				if err == nil && r.StoppedAt != nil {
@@ -103,7 +99,7 @@ func newAutomationShowCommand(opts *cli.Options) *cobra.Command {
 				}
 				return err
 			})
-		},
+		}),
 	}
 }
 
@@ -165,20 +161,16 @@ func newAutomationDeleteCommand(opts *cli.Options) *cobra.Command {
 		Use:     "delete RULE",
 		Short:   "Delete an automation rule; its runs stay listed",
 		Example: "  signalbox rules delete smtp --yes",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			s, r, err := FindRule(cmd.Context(), opts, args[0])
-			if err != nil {
-				return err
-			}
+		RunE: cli.RunOn(opts, FindRule, func(ctx context.Context, s *cli.Scope, r cli.Record[shape.AutomationRule], _ []string) error {
 			name := cli.OneLine(r.V.Definition.Name)
 			if err := confirm.Ask(opts, "Delete automation rule "+name+"?"); err != nil {
 				return err
 			}
-			if err := s.Do(cmd.Context(), http.MethodDelete, s.Path("rules", r.V.ID), nil, nil, nil); err != nil {
+			if err := s.Do(ctx, http.MethodDelete, s.Path("rules", r.V.ID), nil, nil, nil); err != nil {
 				return err
 			}
 			return opts.Print(cli.Doc("rule_id", r.V.ID).With("deleted", true), opts.Out.Line("automation rule %s deleted", name))
-		},
+		}),
 	}
 	confirm.Add(cmd)
 	return cmd

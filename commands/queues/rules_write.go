@@ -40,8 +40,7 @@ func addDefinitionFlags(cmd *cobra.Command, without ...string) definitionFlags {
 			if f.Name == "trigger" {
 				words = trigger.Names()
 			}
-			fs.Var(&cli.OneOf{Into: value, Words: words}, name, help)
-			_ = cmd.RegisterFlagCompletionFunc(name, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp))
+			cli.OneOfVar(cmd, value, name, words, help)
 			flags[f.Name] = valueAt(value)
 		case f.Kind == rule.Number:
 			flags[f.Name] = valueAt(fs.Int(name, 0, help))
@@ -142,13 +141,9 @@ func newAutomationDryRunCommand(opts *cli.Options) *cobra.Command {
 		Short:   "Show what an automation rule would have done in the last week",
 		Long:    "Show what an automation rule would have done in the last week. For a new rule, use `rules create --dry-run`.",
 		Example: "  signalbox rules dry-run smtp\n  signalbox rules dry-run smtp --json",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			s, r, err := FindRule(cmd.Context(), opts, args[0])
-			if err != nil {
-				return err
-			}
-			return dryRunAutomation(cmd.Context(), opts, s, r.V.Definition)
-		},
+		RunE: cli.RunOn(opts, FindRule, func(ctx context.Context, s *cli.Scope, r cli.Record[shape.AutomationRule], _ []string) error {
+			return dryRunAutomation(ctx, opts, s, r.V.Definition)
+		}),
 	}
 }
 
@@ -157,19 +152,18 @@ func dryRunAutomation(ctx context.Context, o *cli.Options, s *cli.Scope, definit
 	if err := s.Post(ctx, s.Path("rules")+":dry-run", definition, &d); err != nil {
 		return err
 	}
-	return o.Print(cli.Doc("dry_run", d), func() error {
-		o.Out.Text("%s\n%s", cli.OneLine(d.V.Sentence), d.V.Summary)
-		if len(d.V.Examples) > 0 {
-			var rows [][]string
-			for _, e := range d.V.Examples {
-				rows = append(rows, []string{o.Out.When(&e.At), e.Reason})
-			}
-			o.Out.Text("")
-			if err := o.Out.Table([]string{"WHEN", "BECAUSE"}, rows); err != nil {
-				return err
-			}
-		}
-		showNotes(o, d.V.Notes)
-		return nil
-	})
+	return o.Print(cli.Doc("dry_run", d), func() error { return showDryRun(o, d.V) })
+}
+
+func showDryRun(o *cli.Options, d shape.RuleDryRun) error {
+	o.Out.Text("%s\n%s", cli.OneLine(d.Sentence), d.Summary)
+	var rows [][]string
+	for _, e := range d.Examples {
+		rows = append(rows, []string{o.Out.When(&e.At), e.Reason})
+	}
+	if err := o.Out.Section([]string{"WHEN", "BECAUSE"}, rows); err != nil {
+		return err
+	}
+	showNotes(o, d.Notes)
+	return nil
 }

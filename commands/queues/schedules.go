@@ -70,7 +70,7 @@ func newSchedulesListCommand(opts *cli.Options) *cobra.Command {
 				opts.SayIfReplaced()
 				if f.State == "overdue" { // the server has no such filter
 					all, _, err := cli.List[shape.Schedule](cmd.Context(), s, s.Path("schedules"), bind.Values(query), math.MaxInt)
-					overdue := cli.Keep(all, len(all), func(v shape.Schedule) bool { return v.OverdueSince != nil })
+					overdue := cli.Keep(all, func(v shape.Schedule) bool { return v.OverdueSince != nil })
 					return cli.OnePage(cli.LimitRows(opts, overdue, f.Limit), err)
 				}
 				return cli.FetchPages[shape.Schedule](cmd.Context(), s, s.Path("schedules"), bind.Values(query), &f)
@@ -80,7 +80,7 @@ func newSchedulesListCommand(opts *cli.Options) *cobra.Command {
 				return []string{v.Name, scheduleState(&v), v.Engine, v.TaskName, v.Kind + " " + v.Expression,
 					opts.Out.WhenIn(cmp.Or(v.NextRunAt, v.ExpectedBy), v.Timezone), opts.Out.WhenIn(v.LastRunAt, v.Timezone),
 					missedSlots(&v), cli.ShortID(v.ID),
-					cli.Dash(runOutcome(opts, v.LastTaskState, v.LastTaskLost)), v.Scheduler}
+					cli.Dash(runOutcome(v.LastTaskState, v.LastTaskLost)), v.Scheduler}
 			},
 		}),
 	}
@@ -111,34 +111,23 @@ func scheduleState(v *shape.Schedule) string {
 	return cli.EnabledText(v.IsEnabled)
 }
 
-// resolveSchedule makes the scope and finds the schedule that an argument means.
-func resolveSchedule(o *cli.Options, cmd *cobra.Command, arg string) (*cli.Scope, string, error) {
-	s := o.Scope(cmd.Context())
-	id, err := s.Resolve(cmd.Context(), "schedule", arg)
-	return s, id, err
-}
-
 func newSchedulesShowCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show SCHEDULE",
 		Short: "Show a schedule, its unfinished runs and its missed slots",
 		Example: `  signalbox schedules show nightly
   signalbox schedules show 5d1a --json`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			s, id, err := resolveSchedule(opts, cmd, args[0])
-			if err != nil {
-				return err
-			}
+		RunE: cli.RunOn(opts, findSchedule, func(ctx context.Context, s *cli.Scope, id string, _ []string) error {
 			var r cli.Record[shape.ScheduleDetail]
-			if err := s.Get(cmd.Context(), s.Path("schedules", id), nil, &r); err != nil {
+			if err := s.Get(ctx, s.Path("schedules", id), nil, &r); err != nil {
 				return err
 			}
-			open, err := openFires(cmd.Context(), s, id)
+			open, err := openFires(ctx, s, id)
 			if err != nil {
 				return err
 			}
 			return opts.Print(cli.Doc("schedule", r).With("open_fires", open), func() error { return showSchedule(opts, &r.V, cli.Values(open)) })
-		},
+		}),
 	}
 }
 
@@ -187,35 +176,29 @@ func showSchedule(o *cli.Options, v *shape.ScheduleDetail, open []shape.Fire) er
 		[2]string{"external id", cli.Text(v.ExternalID)}, [2]string{"source", v.Source}, [2]string{"source hash", cli.Text(v.SourceHash)},
 		[2]string{"next run", o.Out.WhenIn(v.NextRunAt, v.Timezone)}, [2]string{"expected by", expected},
 		[2]string{"last run", o.Out.WhenIn(v.LastRunAt, v.Timezone)},
-		[2]string{"outcome", runOutcome(o, v.LastTaskState, v.LastTaskLost)}, [2]string{"runs", cli.Itoa(v.TotalRuns)},
+		[2]string{"outcome", runOutcome(v.LastTaskState, v.LastTaskLost)}, [2]string{"runs", cli.Itoa(v.TotalRuns)},
 		[2]string{"failures in a row", failures}, [2]string{"missed in 24h", missed},
 		[2]string{"created", o.Out.When(&v.CreatedAt)}, [2]string{"updated", o.Out.When(&v.UpdatedAt)}); err != nil {
 		return err
 	}
 	showNotes(o, v.Warnings)
 	showNotes(o, v.Notes)
-	if len(open) > 0 {
-		o.Out.Text("\nUnfinished runs, newest first; they do not block later runs:")
-		table := make([][]string, 0, len(open))
-		for _, f := range open[:min(len(open), 20)] {
-			table = append(table, []string{f.FireID, f.StatusText(), o.Out.When(&f.ScheduledFor)})
-		}
-		if err := o.Out.Table([]string{"FIRE", "STATE", "SCHEDULED FOR"}, table); err != nil {
-			return err
-		}
-		if len(open) > len(table) {
-			o.Out.Text("and more: signalbox fires list --schedule %s", v.ID)
-		}
+	var runs [][]string
+	for _, f := range open[:min(len(open), 20)] {
+		runs = append(runs, []string{f.FireID, f.StatusText(), o.Out.When(&f.ScheduledFor)})
 	}
-	if len(v.Misfires) == 0 {
-		return nil
+	if err := o.Out.Titled("Unfinished runs, newest first; they do not block later runs:",
+		[]string{"FIRE", "STATE", "SCHEDULED FOR"}, runs); err != nil {
+		return err
 	}
-	o.Out.Text("\nMissed slots, newest first:")
+	if len(open) > len(runs) {
+		o.Out.Text("and more: signalbox fires list --schedule %s", v.ID)
+	}
 	table := make([][]string, 0, len(v.Misfires))
 	for _, m := range v.Misfires {
 		table = append(table, []string{o.Out.When(&m.At), cli.Itoa(m.Slots), o.Out.When(&m.FirstSlot), o.Out.When(&m.LastSlot), m.Reason})
 	}
-	return o.Out.Table([]string{"DECIDED", "SLOTS", "FIRST", "LAST", "WHY"}, table)
+	return o.Out.Titled("Missed slots, newest first:", []string{"DECIDED", "SLOTS", "FIRST", "LAST", "WHY"}, table)
 }
 
 // showNotes tells how the server reads cron expressions that could be read another way.
@@ -243,14 +226,10 @@ func newSchedulesEnableCommand(opts *cli.Options, enable bool) *cobra.Command {
 		Use:     verb + " SCHEDULE",
 		Short:   short,
 		Example: "  signalbox schedules " + verb + " nightly",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			s, id, err := resolveSchedule(opts, cmd, args[0])
-			if err != nil {
-				return err
-			}
+		RunE: cli.RunOn(opts, findSchedule, func(ctx context.Context, s *cli.Scope, id string, _ []string) error {
 			var r cli.Record[shape.WrittenSchedule]
 			query := bind.Values(shape.DisableScheduleQuery{Withdraw: withdraw})
-			if err := s.Do(cmd.Context(), http.MethodPost, s.Path("schedules", id, verb), query, nil, &r); err != nil {
+			if err := s.Do(ctx, http.MethodPost, s.Path("schedules", id, verb), query, nil, &r); err != nil {
 				return err
 			}
 			if err := unanswered(r.V.Asked); err != nil {
@@ -267,7 +246,7 @@ func newSchedulesEnableCommand(opts *cli.Options, enable bool) *cobra.Command {
 			doc := cli.Doc("schedule", r)
 			return opts.Print(doc, opts.Out.Line("%s is %s; next run %s", cli.OneLine(r.V.Name), cli.EnabledText(r.V.IsEnabled),
 				opts.Out.Relative(r.V.NextRunAt)))
-		},
+		}),
 	}
 	if !enable {
 		cmd.Flags().BoolVar(&withdraw, "withdraw", false, "also drop the runs that are already due and waiting for an agent")
@@ -282,14 +261,10 @@ func newSchedulesTriggerCommand(opts *cli.Options) *cobra.Command {
 		Short: "Run a schedule now, in addition to its scheduled runs",
 		Example: `  signalbox schedules trigger nightly
   signalbox schedules trigger nightly --fire-id 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --json`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			s, id, err := resolveSchedule(opts, cmd, args[0])
-			if err != nil {
-				return err
-			}
+		RunE: cli.RunOn(opts, findSchedule, func(ctx context.Context, s *cli.Scope, id string, _ []string) error {
 			body := shape.ScheduleTrigger{FireID: shape.UUID(fireID)}
 			var r cli.Record[shape.TriggeredSchedule]
-			if err := s.Post(cmd.Context(), s.Path("schedules", id, "trigger"), body, &r); err != nil {
+			if err := s.Post(ctx, s.Path("schedules", id, "trigger"), body, &r); err != nil {
 				return err
 			}
 			if r.V.Pending {
@@ -307,7 +282,7 @@ func newSchedulesTriggerCommand(opts *cli.Options) *cobra.Command {
 				}
 				return nil
 			})
-		},
+		}),
 	}
 	cmd.Flags().StringVar(&fireID, "fire-id", "", "UUID of the run; repeating the command with it creates no second run")
 	return cmd
@@ -322,24 +297,20 @@ func newSchedulesDeleteCommand(opts *cli.Options) *cobra.Command {
 		Long: `Delete a schedule and its run history. A schedule of another scheduler is deleted there too, through an online agent
 that lists the scheduler; --forget removes only the record here. A run that was sent to an agent already may still run.`,
 		Example: `  signalbox schedules delete nightly --yes`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			s, id, err := resolveSchedule(opts, cmd, args[0])
-			if err != nil {
-				return err
-			}
+		RunE: cli.RunOn(opts, findSchedule, func(ctx context.Context, s *cli.Scope, id string, args []string) error {
 			if err := confirm.Ask(opts, fmt.Sprintf("Delete schedule %s and its runs?", args[0])); err != nil {
 				return err
 			}
 			query := bind.Values(shape.DeleteScheduleQuery{Forget: forget})
 			var asked shape.Asked
-			if err := s.Do(cmd.Context(), http.MethodDelete, s.Path("schedules", id), query, nil, &asked); err != nil {
+			if err := s.Do(ctx, http.MethodDelete, s.Path("schedules", id), query, nil, &asked); err != nil {
 				return err
 			}
 			if err := unanswered(asked); err != nil {
 				return err
 			}
 			return opts.Print(cli.Doc("id", id).With("deleted", true), opts.Out.Line("schedule %s deleted", cli.OneLine(args[0])))
-		},
+		}),
 	}
 	confirm.Add(cmd)
 	cmd.Flags().BoolVar(&forget, "forget", false, "for another scheduler's schedule: remove only the record here")

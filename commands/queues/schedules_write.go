@@ -51,12 +51,7 @@ func (f *scheduleFlags) addTiming(cmd *cobra.Command) {
 }
 
 func (f *scheduleFlags) body(cmd *cobra.Command) (p shape.SchedulePatch) {
-	given := func(flag, value string) *string {
-		if cmd.Flags().Changed(flag) {
-			return &value
-		}
-		return nil
-	}
+	given := func(flag, value string) *string { return cli.IfChanged(cmd, flag, value) }
 	nullable := func(flag, value string) bind.Nullable[string] {
 		return bind.Nullable[string]{Set: cmd.Flags().Changed(flag), Value: given(flag, value)}
 	}
@@ -124,7 +119,7 @@ func newSchedulesUpdateCommand(opts *cli.Options) *cobra.Command {
 			if reflect.ValueOf(body).IsZero() {
 				return cli.Usagef("nothing to change: give at least one flag")
 			}
-			s, id, err := resolveSchedule(opts, cmd, args[0])
+			s, id, err := findSchedule(cmd.Context(), opts, args[0])
 			if err != nil {
 				return err
 			}

@@ -191,10 +191,7 @@ func newTasksTreeCommand(opts *cli.Options) *cobra.Command {
 			if err := s.Get(cmd.Context(), s.Path("tasks", task.V.Engine, task.V.TaskID, "tree"), nil, &t); err != nil {
 				return err
 			}
-			return opts.Print(cli.Doc("tree", t), func() error {
-				showTree(opts, t.V)
-				return nil
-			})
+			return opts.Print(cli.Doc("tree", t), func() error { return showTree(opts, t.V) })
 		},
 	}
 	cmd.Flags().StringVar(&engine, "engine", "", "engine of a bare task id that is not unique")
@@ -203,7 +200,7 @@ func newTasksTreeCommand(opts *cli.Options) *cobra.Command {
 
 // showTree prints nodes below their parents. A node whose parent is not among them, or that sits in a ring, stands at the
 // left; each is printed once.
-func showTree(o *cli.Options, t shape.TaskTree) {
+func showTree(o *cli.Options, t shape.TaskTree) error {
 	known := make(map[string]bool, len(t.Nodes))
 	for _, n := range t.Nodes {
 		known[n.TaskID] = true
@@ -246,4 +243,5 @@ func showTree(o *cli.Options, t shape.TaskTree) {
 	if t.Truncated {
 		o.Out.Say("the tree is truncated to %d tasks", t.NodeCount)
 	}
+	return nil
 }

@@ -5,10 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"os"
-	"os/signal"
 	"slices"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -196,7 +193,7 @@ func (b *taskBatch) run(cmd *cobra.Command, o *cli.Options, args []string) error
 		return err
 	}
 	s := o.Scope(cmd.Context())
-	agentID, err := namedAgent(cmd.Context(), s, b.agent)
+	agentID, err := resolveFlag(cmd.Context(), s, "agent", b.agent)
 	if err != nil {
 		return err
 	}
@@ -208,7 +205,7 @@ func (b *taskBatch) run(cmd *cobra.Command, o *cli.Options, args []string) error
 		return err
 	}
 	// Signals are caught only from here on, so that Ctrl-C still ends a question.
-	ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := cli.UntilInterrupt(cmd.Context())
 	defer stop()
 	spec, _ := action.Lookup(b.action)
 	offline := false

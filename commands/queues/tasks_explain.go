@@ -40,13 +40,9 @@ func showTaskExplanation(o *cli.Options, e shape.TaskExplanation) error {
 	if e.Advice != nil {
 		o.Out.Text("\nWhat you can do: %s", cli.OneLine(*e.Advice))
 	}
-	if len(e.Candidates) == 0 {
-		return nil
-	}
-	o.Out.Text("\nCandidates:")
 	var rows [][]string
 	for _, c := range e.Candidates {
 		rows = append(rows, []string{c.Worker, cli.YesNo(c.Eligible), c.Reason})
 	}
-	return o.Out.Table([]string{"WORKER", "ELIGIBLE", "REASON"}, rows)
+	return o.Out.Titled("Candidates:", []string{"WORKER", "ELIGIBLE", "REASON"}, rows)
 }

@@ -26,7 +26,7 @@ func newTasksRunCommand(opts *cli.Options) *cobra.Command {
 warning. The exit code is 0 when the task was queued, however it ends; 1 when the agent refused it; 7 without a response in time.`,
 		Example: `  signalbox tasks run reports.nightly
   signalbox tasks run app.add --args '[1, 2]' --kwargs '{"round": true}' --queue math --json`,
-		ValidArgsFunction: cli.FirstArg(completeRegisteredTasks(opts)),
+		ValidArgsFunction: cli.CompleteEach(completeRegisteredTasks(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			task.name = args[0]
 			if err := f.settle(cmd, 0); err != nil {
@@ -44,7 +44,7 @@ warning. The exit code is 0 when the task was queued, however it ends; 1 when th
 			if err != nil {
 				return err
 			}
-			agentID, err := namedAgent(ctx, s, f.agent)
+			agentID, err := resolveFlag(ctx, s, "agent", f.agent)
 			if err != nil {
 				return err
 			}
@@ -111,7 +111,7 @@ func showQueued(o *cli.Options, c cli.Record[shape.Command], task newTask) error
 
 func completeRegisteredTasks(o *cli.Options) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, _ []string, prefix string) (names []string, _ cobra.ShellCompDirective) {
-		ctx, cancel := context.WithTimeout(cli.ContextOf(cmd), cli.CompletionTimeout)
+		ctx, cancel := context.WithTimeout(cmd.Context(), cli.CompletionTimeout)
 		defer cancel()
 		var all []shape.RegisteredTask
 		s := o.Scope(ctx)

@@ -40,21 +40,7 @@ func NewTrendsCommand(opts *cli.Options) *cobra.Command {
 			if err := s.Get(cmd.Context(), s.Path("trends"), query, &t); err != nil {
 				return err
 			}
-			return opts.Print(cli.Doc("trend", t), func() error {
-				if t.V.CountedSince != nil {
-					opts.Out.Say("counted since %s: earlier tasks were stored by a version without trends", opts.Out.Stamp(t.V.CountedSince))
-				}
-				if g := t.V.Gaps; g != nil {
-					opts.Out.Say("Celery's events had %s; what workers without an agent did then is not counted", gapsText(g))
-				}
-				if f.points {
-					return showTrendPoints(opts, &t.V)
-				}
-				if t.V.Names > len(t.V.Series) && len(t.V.Series) == f.limit {
-					defer opts.Out.Say("%d of %d are shown; raise --limit", len(t.V.Series), t.V.Names)
-				}
-				return showTrend(opts, &t.V)
-			})
+			return opts.Print(cli.Doc("trend", t), func() error { return f.show(opts, t.V) })
 		},
 	}
 	fs := cmd.Flags()
@@ -68,7 +54,7 @@ func NewTrendsCommand(opts *cli.Options) *cobra.Command {
 	fs.IntVar(&f.limit, "limit", 10, "maximum number of named rows, 1 to 250")
 	fs.BoolVar(&f.points, "points", false, "one row for each step of the total")
 	for flag, words := range map[string][]string{"by": {"task", "queue", "worker"}, "sort": {"finished", "failed", "runtime", "depth"}} {
-		_ = cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp))
+		_ = cmd.RegisterFlagCompletionFunc(flag, cli.Words(words...))
 	}
 	return cmd
 }
@@ -92,6 +78,22 @@ func (f *trendFlags) query(now time.Time) (url.Values, error) {
 		query.Step = shape.TrendSpan(human.Duration(f.step))
 	}
 	return bind.Values(query), nil
+}
+
+func (f *trendFlags) show(o *cli.Options, t shape.Trend) error {
+	if t.CountedSince != nil {
+		o.Out.Say("counted since %s: earlier tasks were stored by a version without trends", o.Out.Stamp(t.CountedSince))
+	}
+	if g := t.Gaps; g != nil {
+		o.Out.Say("Celery's events had %s; what workers without an agent did then is not counted", gapsText(g))
+	}
+	if f.points {
+		return showTrendPoints(o, &t)
+	}
+	if t.Names > len(t.Series) && len(t.Series) == f.limit {
+		defer o.Out.Say("%d of %d are shown; raise --limit", len(t.Series), t.Names)
+	}
+	return showTrend(o, &t)
 }
 
 func showTrend(o *cli.Options, t *shape.Trend) error {

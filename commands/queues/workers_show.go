@@ -1,6 +1,7 @@
 package queues
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -24,12 +25,7 @@ func newWorkersShowCommand(opts *cli.Options) *cobra.Command {
 		Short: "Show a worker's pool, queues and tasks, with advice on its settings",
 		Example: `  signalbox workers show web@vm
   signalbox workers show 3f1c --json`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			ctx := cmd.Context()
-			s, id, err := FindWorker(ctx, opts, args[0])
-			if err != nil {
-				return err
-			}
+		RunE: cli.RunOn(opts, FindWorker, func(ctx context.Context, s *cli.Scope, id string, _ []string) error {
 			var w cli.Record[shape.WorkerDetail]
 			if err := s.Get(ctx, s.Path("workers", id), nil, &w); err != nil {
 				return err
@@ -41,7 +37,7 @@ func newWorkersShowCommand(opts *cli.Options) *cobra.Command {
 			}
 			doc := cli.Doc("worker", w).With("started_tasks", running).With("more_started_tasks", next != nil)
 			return opts.Print(doc, func() error { return showWorker(opts, w.V, cli.Values(running), next != nil) })
-		},
+		}),
 	}
 }
 
@@ -88,17 +84,9 @@ func showWorker(o *cli.Options, w shape.WorkerDetail, running []shape.Task, more
 	for _, a := range w.Advice {
 		advice = append(advice, []string{a.Setting, a.Text})
 	}
-	for _, table := range []struct {
-		header []string
-		rows   [][]string
-	}{{[]string{"STARTED TASK", "NAME", "STARTED", "STATE"}, started}, {[]string{"REGISTERED TASK"}, registered}, {[]string{"SETTING", "ADVICE"}, advice}} {
-		if len(table.rows) == 0 {
-			continue
-		}
-		o.Out.Text("")
-		if err := o.Out.Table(table.header, table.rows); err != nil {
-			return err
-		}
+	if err := cmp.Or(o.Out.Section([]string{"STARTED TASK", "NAME", "STARTED", "STATE"}, started),
+		o.Out.Section([]string{"REGISTERED TASK"}, registered), o.Out.Section([]string{"SETTING", "ADVICE"}, advice)); err != nil {
+		return err
 	}
 	for _, a := range w.Advice {
 		if a.Snippet != "" {

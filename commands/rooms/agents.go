@@ -1,6 +1,7 @@
 package rooms
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -71,8 +72,7 @@ the room, or is owner-only.`,
 			},
 		}),
 	}
-	cmd.Flags().StringVar(&room, "room", "", "the agents of this room, and their status in it")
-	_ = cmd.RegisterFlagCompletionFunc("room", opts.CompleteRooms())
+	cli.NameVar(cmd, &room, "room", "the agents of this room, and their status in it", opts.CompleteRooms())
 	return cmd
 }
 
@@ -82,18 +82,14 @@ func newRoomAgentsShowCommand(opts *cli.Options) *cobra.Command {
 		Short: "Show an agent and its status in each of its rooms",
 		Example: `  signalbox roomagents show build-bot
   signalbox roomagents show 0193 --json`,
-		ValidArgsFunction: cli.FirstArg(completeRoomAgents(opts)),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := opts.Find(cmd.Context(), cli.KindRoomAgent, args[0])
-			if err != nil {
-				return err
-			}
+		ValidArgsFunction: cli.CompleteEach(completeRoomAgents(opts)),
+		RunE: cli.RunOn(opts, findAgent, func(ctx context.Context, c *cli.Client, id string, _ []string) error {
 			var a cli.Record[shape.RoomAgentDetail]
-			if err := c.Get(cmd.Context(), cli.APIPath("room-agents", id), nil, &a); err != nil {
+			if err := c.Get(ctx, cli.APIPath("room-agents", id), nil, &a); err != nil {
 				return err
 			}
 			return opts.Print(cli.Doc("room_agent", a), func() error { return showRoomAgent(opts, a.V) })
-		},
+		}),
 	}
 }
 
@@ -109,15 +105,12 @@ func showRoomAgent(o *cli.Options, a shape.RoomAgentDetail) error {
 		return err
 	}
 	o.ShowPeerNotes(a.Notes)
-	if len(a.Rooms) > 0 {
-		o.Out.Text("")
-		rows := make([][]string, 0, len(a.Rooms))
-		for _, r := range a.Rooms {
-			rows = append(rows, []string{r.Name, cli.Dash(cli.Text(r.Alias)), r.Status, cli.YesNo(r.Listening), whoWord(r.ReactsTo), r.ID})
-		}
-		if err := o.Out.Table([]string{"ROOM", "ALIAS", "STATUS", "HEARS JOINS", "REACHED BY", "ID"}, rows); err != nil {
-			return err
-		}
+	rows := make([][]string, 0, len(a.Rooms))
+	for _, r := range a.Rooms {
+		rows = append(rows, []string{r.Name, cli.Dash(cli.Text(r.Alias)), r.Status, cli.YesNo(r.Listening), whoWord(r.ReactsTo), r.ID})
+	}
+	if err := o.Out.Section([]string{"ROOM", "ALIAS", "STATUS", "HEARS JOINS", "REACHED BY", "ID"}, rows); err != nil {
+		return err
 	}
 	for _, f := range a.Failures {
 		o.Out.Text("")
@@ -151,18 +144,14 @@ func newRoomAgentsWatchCommand(opts *cli.Options) *cobra.Command {
 or its model is always_on.`,
 		Example: `  signalbox roomagents watch build-bot
   signalbox roomagents watch build-bot --off`,
-		ValidArgsFunction: cli.FirstArg(completeRoomAgents(opts)),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := opts.Find(cmd.Context(), cli.KindRoomAgent, args[0])
-			if err != nil {
-				return err
-			}
+		ValidArgsFunction: cli.CompleteEach(completeRoomAgents(opts)),
+		RunE: cli.RunOn(opts, findAgent, func(ctx context.Context, c *cli.Client, id string, _ []string) error {
 			var a cli.Record[shape.RoomAgentDetail]
-			if err := c.Do(cmd.Context(), http.MethodPatch, cli.APIPath("room-agents", id), nil, shape.RoomAgentPatch{Watched: !off}, &a); err != nil {
+			if err := c.Do(ctx, http.MethodPatch, cli.APIPath("room-agents", id), nil, shape.RoomAgentPatch{Watched: !off}, &a); err != nil {
 				return err
 			}
 			return opts.Print(cli.Doc("room_agent", a), opts.Out.Line("%s is watched: %s", cli.OneLine(a.V.Name), cli.YesNo(a.V.Watched)))
-		},
+		}),
 	}
 	cmd.Flags().BoolVar(&off, "off", false, "stop watching it")
 	return cmd
@@ -177,20 +166,16 @@ func newRoomAgentsDeleteCommand(opts *cli.Options) *cobra.Command {
 removed. Its messages stay in the rooms, and its name can be reused.`,
 		Example: `  signalbox roomagents delete build-bot --yes
   signalbox roomagents delete 0193 --yes --json`,
-		ValidArgsFunction: cli.FirstArg(completeRoomAgents(opts)),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := opts.Find(cmd.Context(), cli.KindRoomAgent, args[0])
-			if err != nil {
-				return err
-			}
+		ValidArgsFunction: cli.CompleteEach(completeRoomAgents(opts)),
+		RunE: cli.RunOn(opts, findAgent, func(ctx context.Context, c *cli.Client, id string, args []string) error {
 			if err := confirm.Ask(opts, fmt.Sprintf("Delete room agent %s? This cannot be undone.", args[0])); err != nil {
 				return err
 			}
-			if err := c.Do(cmd.Context(), http.MethodDelete, cli.APIPath("room-agents", id), nil, nil, nil); err != nil {
+			if err := c.Do(ctx, http.MethodDelete, cli.APIPath("room-agents", id), nil, nil, nil); err != nil {
 				return err
 			}
 			return opts.Print(cli.Doc("room_agent_id", id).With("deleted", true), opts.Out.Line("room agent %s deleted", id))
-		},
+		}),
 	}
 	confirm.Add(cmd)
 	return cmd
@@ -218,7 +203,7 @@ only null, which opens the agent; on a terminal you are asked first.`,
 		Example: `  signalbox roomagents policy build-bot
   signalbox roomagents policy build-bot --open
   signalbox roomagents policy build-bot --file policy.json`,
-		ValidArgsFunction: cli.FirstArg(completeRoomAgents(opts)),
+		ValidArgsFunction: cli.CompleteEach(completeRoomAgents(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var rules json.RawMessage
 			change := true

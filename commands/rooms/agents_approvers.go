@@ -19,7 +19,7 @@ func newRoomAgentsApproversCommand(opts *cli.Options) *cobra.Command {
 of them can answer, in the rooms that they can read. The default is the agent's owner, or the admins if the owner is Operator.`,
 		Example: `  signalbox roomagents approvers coder ada@example.com ben@example.com
   signalbox roomagents approvers coder --default`,
-		ValidArgsFunction: cli.FirstArg(completeRoomAgents(opts)),
+		ValidArgsFunction: cli.CompleteEach(completeRoomAgents(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if reset && len(args) > 1 {
 				return cli.Usagef("--default excludes USER")

@@ -42,7 +42,7 @@ Members of those rooms can learn whatever the agent can read, including task arg
 only their owners, managers and admins can add members.`,
 		Example: `  signalbox roomagents grants add build-bot --project default --room ops
   signalbox roomagents grants add build-bot --archive --room ops --room media`,
-		ValidArgsFunction: cli.FirstArg(completeRoomAgents(opts)),
+		ValidArgsFunction: cli.CompleteEach(completeRoomAgents(opts)),
 		PreRunE: func(cmd *cobra.Command, _ []string) error {
 			switch named := cmd.Flags().Changed("project"); {
 			case len(rooms) == 0:
@@ -127,7 +127,6 @@ func newRoomGrantsListCommand(opts *cli.Options) *cobra.Command {
 			},
 		}),
 	}
-	cmd.Flags().StringVar(&agent, "agent", "", "only the grants of this agent")
-	_ = cmd.RegisterFlagCompletionFunc("agent", completeRoomAgents(opts))
+	cli.NameVar(cmd, &agent, "agent", "only the grants of this agent", completeRoomAgents(opts))
 	return cmd
 }

@@ -59,10 +59,9 @@ read; everything else goes to stderr.`,
 			return mintRegistrationKey(cmd.Context(), opts, c, body, out)
 		},
 	}
-	cmd.Flags().StringVar(&person, "person", "", "owner of the agents it registers: email, name or id (default: the operator user)")
+	cli.NameVar(cmd, &person, "person", "owner of the agents it registers: email, name or id (default: the operator user)", opts.CompletePeople())
 	cmd.Flags().BoolVar(&bootstrap, "bootstrap", false, "create a server-wide key whose agents belong to a built-in user")
 	cmd.Flags().StringVar(&out, "out", "", "new file for the key, readable by its owner only; never overwrites")
-	_ = cmd.RegisterFlagCompletionFunc("person", opts.CompletePeople())
 	opts.AddIfMissing(cmd, func(args []string) cli.Target { return registrationKeyTarget(opts, args, person, bootstrap, out) })
 	return cmd
 }
@@ -121,24 +120,18 @@ func newRegistrationKeysRevokeCommand(opts *cli.Options) *cobra.Command {
 		Short: "Revoke a registration key permanently; its agents keep working",
 		Example: `  signalbox roomagents keys revoke laptop --yes
   signalbox roomagents keys revoke 0193 --yes --json`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := opts.Find(cmd.Context(), cli.KindRegistrationKey, args[0])
-			if err != nil {
-				return err
-			}
+		RunE: cli.RunOn(opts, cli.ByName(cli.KindRegistrationKey), func(ctx context.Context, c *cli.Client, id string, args []string) error {
 			if err := confirm.Ask(opts, fmt.Sprintf("Revoke registration key %s? This cannot be undone.", args[0])); err != nil {
 				return err
 			}
-			if err := c.Do(cmd.Context(), http.MethodDelete, cli.APIPath("registration-keys", id), nil, nil, nil); err != nil {
+			if err := c.Do(ctx, http.MethodDelete, cli.APIPath("registration-keys", id), nil, nil, nil); err != nil {
 				return err
 			}
-			if !opts.JSON {
-				opts.Out.Text("registration key %s revoked", id)
-			}
+			opts.Out.Tell("registration key %s revoked", id)
 			offer.NoAsk = confirm.Yes
-			return offer.Run(cmd.Context(), opts, c, cli.APIPath("registration-keys", id)).Finish(opts,
+			return offer.Run(ctx, opts, c, cli.APIPath("registration-keys", id)).Finish(opts,
 				cli.Doc("registration_key_id", id).With("revoked", true))
-		},
+		}),
 	}
 	confirm.Add(cmd)
 	offer.Add(cmd)

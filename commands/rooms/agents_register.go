@@ -35,7 +35,7 @@ func (k *keyOut) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&k.path, "out", "", "new file for the environment, readable by its owner only; never overwrites")
 	cmd.Flags().BoolVar(&k.write, "write", false, "write "+agentsDir+"/NAME.json, where the stdio runtime finds it")
 	cmd.Flags().StringVar(&k.dir, "dir", ".", "with --write: the directory that the runtime works in")
-	_ = cmd.RegisterFlagCompletionFunc("format", cobra.FixedCompletions([]string{cli.FormatShell, cli.FormatEnv}, cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("format", cli.Words(cli.FormatShell, cli.FormatEnv))
 	_ = cmd.MarkFlagDirname("dir")
 	cmd.MarkFlagsMutuallyExclusive("out", "write")
 }
@@ -99,15 +99,12 @@ new key and the given profile; its id, its rooms and its policy stay.`,
 	cmd.Flags().StringVar(&description, "description", "", "what the agent does, shown to others in its rooms")
 	cmd.Flags().StringVar(&display, "display-name", "", "name to show beside NAME")
 	model = models[0]
-	cmd.Flags().Var(&cli.OneOf{Into: &model, Words: models}, "model", "how it is connected: "+strings.Join(models, ", "))
-	cmd.Flags().Var(&cli.OneOf{Into: &kind, Words: kinds}, "type", "known type, which sets the profile: "+strings.Join(kinds, ", "))
-	cmd.Flags().StringVar(&by, "owner", "", "user who owns it: email, name or id (default: the operator user)")
+	cli.OneOfVar(cmd, &model, "model", models, "how it is connected: "+strings.Join(models, ", "))
+	cli.OneOfVar(cmd, &kind, "type", kinds, "known type, which sets the profile: "+strings.Join(kinds, ", "))
+	cli.NameVar(cmd, &by, "owner", "user who owns it: email, name or id (default: the operator user)", opts.CompletePeople())
 	cmd.Flags().BoolVar(&open, "open", false, "let everybody except guests address it")
 	cmd.Flags().BoolVar(&overwrite, "overwrite", false, "give an agent of this name a new key and this profile")
 	out.add(cmd)
-	_ = cmd.RegisterFlagCompletionFunc("model", cobra.FixedCompletions(models, cobra.ShellCompDirectiveNoFileComp))
-	_ = cmd.RegisterFlagCompletionFunc("type", cobra.FixedCompletions(kinds, cobra.ShellCompDirectiveNoFileComp))
-	_ = cmd.RegisterFlagCompletionFunc("owner", opts.CompletePeople())
 	opts.AddIfMissing(cmd, func(args []string) cli.Target { return roomAgentTarget(opts, args[0], out) })
 	cmd.MarkFlagsMutuallyExclusive(cli.IfMissingFlag, "overwrite")
 	return cmd
@@ -140,7 +137,7 @@ func newRoomAgentsRotateCommand(opts *cli.Options) *cobra.Command {
 agent is disconnected. Profile, rooms and policy stay.`,
 		Example: `  signalbox roomagents rotate build-bot --yes
   signalbox roomagents rotate build-bot --yes --write`,
-		ValidArgsFunction: cli.FirstArg(completeRoomAgents(opts)),
+		ValidArgsFunction: cli.CompleteEach(completeRoomAgents(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := out.check(); err != nil {
 				return err

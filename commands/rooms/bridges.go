@@ -45,7 +45,7 @@ func findBridge(ctx context.Context, c *cli.Client, arg string) (bridgeRecord, e
 
 // onBridge completes a command whose first argument is a bridge. run gets the other arguments.
 func onBridge(o *cli.Options, cmd *cobra.Command, run func(context.Context, *cli.Client, bridgeRecord, []string) error) *cobra.Command {
-	cmd.ValidArgsFunction = cli.FirstArg(o.CompleteFrom("/bridges", func(r cli.Record[cli.Completable]) (string, string) { return r.V.Name, r.V.Status }))
+	cmd.ValidArgsFunction = cli.CompleteEach(o.CompleteFrom("/bridges", func(r cli.Completable) (string, string) { return r.Name, r.Status }))
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c := o.Client()
 		b, err := findBridge(cmd.Context(), c, args[0])
@@ -89,15 +89,14 @@ func newBridgesShowCommand(opts *cli.Options) *cobra.Command {
 		}
 		opts.Warn(b.V.Warnings)
 		return opts.Print(cli.Doc("bridge", b).With("links", links), func() error {
-			if err := showBridge(opts, b.V); err != nil || len(links) == 0 {
+			if err := showBridge(opts, b.V); err != nil {
 				return err
 			}
 			var rows [][]string
 			for _, l := range cli.Values(links) {
 				rows = append(rows, []string{l.Account.ID, l.User.Name, opts.Out.When(l.LinkedAt)})
 			}
-			opts.Out.Text("")
-			return opts.Out.Table([]string{"ACCOUNT", "USER", "LINKED"}, rows)
+			return opts.Out.Section([]string{"ACCOUNT", "USER", "LINKED"}, rows)
 		})
 	})
 }
@@ -115,7 +114,7 @@ func showBridge(o *cli.Options, b shape.Bridge) error {
 	err := o.Out.Facts([2]string{"name", b.Name}, [2]string{"id", b.ID}, [2]string{"kind", b.Kind}, [2]string{"url", b.URL},
 		[2]string{"account", b.Account.ID}, [2]string{"state", b.Status}, [2]string{"error", b.Error},
 		[2]string{"failing since", o.Out.When(b.FailingSince)}, [2]string{"guests may address", strings.Join(agents, ", ")})
-	if err != nil || len(b.Pairs) == 0 {
+	if err != nil {
 		return err
 	}
 	var rows [][]string
@@ -128,8 +127,7 @@ func showBridge(o *cli.Options, b shape.Bridge) error {
 				command, cli.ShellQuote(cli.OneLine(p.ChannelID)))
 		}
 	}
-	o.Out.Text("")
-	return o.Out.Table([]string{"ROOM", "CHANNEL", "WAITING", "REJECTED", "ERROR"}, rows)
+	return o.Out.Section([]string{"ROOM", "CHANNEL", "WAITING", "REJECTED", "ERROR"}, rows)
 }
 
 // changeBridge sends a request whose response is a bridge, and prints that.

@@ -61,12 +61,10 @@ On a terminal you are asked for the tokens or the password. Tokens are stored en
 			return nil
 		},
 	}
-	cmd.Flags().Var(&cli.OneOf{Into: &body.Kind, Words: kinds}, "kind", "chat service: matrix or slack")
+	cli.OneOfVar(cmd, &body.Kind, "kind", kinds, "chat service: matrix or slack")
 	cmd.Flags().StringVar(&body.URL, "url", "", "URL of the Matrix homeserver; for Slack, of an API other than the default")
-	cmd.Flags().StringVar(&room, "room", "", "the Signalbox room to pair")
+	cli.NameVar(cmd, &room, "room", "the Signalbox room to pair", opts.CompleteRooms())
 	cmd.Flags().StringVar(&body.Channel, "channel", "", "the Matrix room or Slack channel: name, id or link")
-	_ = cmd.RegisterFlagCompletionFunc("kind", cobra.FixedCompletions(kinds, cobra.ShellCompDirectiveNoFileComp))
-	_ = cmd.RegisterFlagCompletionFunc("room", opts.CompleteRooms())
 	credentials.add(cmd)
 	confirm.Add(cmd)
 	opts.AddIfMissing(cmd, func(args []string) cli.Target { return bridgeTarget(opts, args[0], room) })

@@ -5,10 +5,8 @@ import (
 	"errors"
 	"io"
 	"os"
-	"os/signal"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/google/uuid"
@@ -65,9 +63,8 @@ until its last message has been printed, then exits.`,
 			return chat(cmd.Context(), opts, st, s, screen)
 		},
 	}
-	cmd.Flags().StringVar(&as, "as", "", "user to post as: email, name or id (admins only; default: the operator user)")
+	cli.NameVar(cmd, &as, "as", "user to post as: email, name or id (admins only; default: the operator user)", opts.CompletePeople())
 	cmd.Flags().IntVar(&last, "last", 10, "start with this many of the newest messages (piped: 0)")
-	_ = cmd.RegisterFlagCompletionFunc("as", opts.CompletePeople())
 	return cmd
 }
 
@@ -189,7 +186,7 @@ func (s *shownUpTo) behind(position int64) <-chan struct{} {
 
 // chat shows the room and says each line, until the input or ctx ends.
 func chat(ctx context.Context, o *cli.Options, st *cli.Stream, sp speaker, sc *screen) error {
-	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	ctx, stop := cli.UntilInterrupt(ctx)
 	defer stop()
 	ctx, cancel := context.WithCancel(ctx)
 	shown := &shownUpTo{moved: make(chan struct{})}
@@ -198,7 +195,7 @@ func chat(ctx context.Context, o *cli.Options, st *cli.Stream, sp speaker, sc *s
 	ended := make(chan error, 1)
 	go func() {
 		ended <- st.Run(ctx, func(rec *cli.StreamRecord) error {
-			if err := showItem(o, rec); err != nil {
+			if err := o.PrintRecord(rec, showItem); err != nil {
 				return err
 			}
 			if i, err := decodeItem(rec); rec.Type == "item" && err == nil {

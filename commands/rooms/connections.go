@@ -1,6 +1,7 @@
 package rooms
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"strings"
@@ -54,8 +55,7 @@ transport, last heartbeat and the client's version.`,
 			},
 		}),
 	}
-	cmd.Flags().StringVar(&agent, "agent", "", "only this agent's connections: name, id or unique id prefix")
-	_ = cmd.RegisterFlagCompletionFunc("agent", completeRoomAgents(opts))
+	cli.NameVar(cmd, &agent, "agent", "only this agent's connections: name, id or unique id prefix", completeRoomAgents(opts))
 	return cmd
 }
 
@@ -92,18 +92,14 @@ func newConnectionsShowCommand(opts *cli.Options) *cobra.Command {
 		Short: "Show one connection",
 		Example: `  signalbox connections show 5d0c
   signalbox connections show 5d0c1c3e-8d0e-4f64-9b9f-3c2b7b1a0e11 --json`,
-		ValidArgsFunction: cli.FirstArg(completeConnections(opts)),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := opts.Find(cmd.Context(), cli.KindConnection, args[0])
-			if err != nil {
-				return err
-			}
+		ValidArgsFunction: cli.CompleteEach(completeConnections(opts)),
+		RunE: cli.RunOn(opts, findConnection, func(ctx context.Context, c *cli.Client, id string, _ []string) error {
 			var r cli.Record[shape.Connection]
-			if err := c.Get(cmd.Context(), cli.APIPath("connections", id), nil, &r); err != nil {
+			if err := c.Get(ctx, cli.APIPath("connections", id), nil, &r); err != nil {
 				return err
 			}
 			return opts.Print(cli.Doc("connection", r), func() error { return showConnection(opts, r.V) })
-		},
+		}),
 	}
 }
 
@@ -122,15 +118,14 @@ func showConnection(o *cli.Options, c shape.Connection) error {
 		[2]string{"generation", cli.Itoa(c.Generation)}, [2]string{"last beat", beatAge(c) + " ago"},
 		[2]string{"role", lease}, [2]string{"starts sessions", cli.YesNo(c.SpawnCapable)}, [2]string{"client", clientText(c)},
 		[2]string{"protocol", protocol}, [2]string{"opened", o.Out.When(&c.OpenedAt)})
-	if err != nil || len(c.Placements) == 0 {
+	if err != nil {
 		return err
 	}
-	o.Out.Text("")
 	rows := make([][]string, 0, len(c.Placements))
 	for _, p := range c.Placements {
 		rows = append(rows, []string{p.SessionID, cli.Dash(p.RoomName), p.RoomID})
 	}
-	return o.Out.Table([]string{"SESSION", "PLACED IN", "ROOM"}, rows)
+	return o.Out.Section([]string{"SESSION", "PLACED IN", "ROOM"}, rows)
 }
 
 func newConnectionsEvictCommand(opts *cli.Options) *cobra.Command {
@@ -142,20 +137,16 @@ func newConnectionsEvictCommand(opts *cli.Options) *cobra.Command {
 after the last event it handled; to keep an agent out, rotate its key instead.`,
 		Example: `  signalbox connections evict 5d0c --yes
   signalbox connections evict 5d0c --yes --json`,
-		ValidArgsFunction: cli.FirstArg(completeConnections(opts)),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := opts.Find(cmd.Context(), cli.KindConnection, args[0])
-			if err != nil {
-				return err
-			}
+		ValidArgsFunction: cli.CompleteEach(completeConnections(opts)),
+		RunE: cli.RunOn(opts, findConnection, func(ctx context.Context, c *cli.Client, id string, _ []string) error {
 			if err := confirm.Ask(opts, fmt.Sprintf("Close connection %s?", id)); err != nil {
 				return err
 			}
-			if err := c.Do(cmd.Context(), http.MethodDelete, cli.APIPath("connections", id), nil, nil, nil); err != nil {
+			if err := c.Do(ctx, http.MethodDelete, cli.APIPath("connections", id), nil, nil, nil); err != nil {
 				return err
 			}
 			return opts.Print(cli.Doc("connection_id", id).With("evicted", true), opts.Out.Line("connection %s evicted", cli.OneLine(id)))
-		},
+		}),
 	}
 	confirm.Add(cmd)
 	return cmd

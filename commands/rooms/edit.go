@@ -46,16 +46,12 @@ If a bridge's chat service rejected the deletion, repeat the command to try agai
 MESSAGE is its id, or ROOM:POSITION as rooms tail shows it.`,
 		Example: `  signalbox rooms delete-message plaza:12
   signalbox rooms delete-message plaza:12 --yes --json`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, path, err := messageToRevise(cmd.Context(), opts, args[0])
-			if err != nil {
-				return err
-			}
+		RunE: cli.RunOn(opts, messageToRevise, func(ctx context.Context, c *cli.Client, path string, args []string) error {
 			if err := confirm.Ask(opts, "Delete message "+args[0]+"? This cannot be undone."); err != nil {
 				return err
 			}
-			return reviseMessage(cmd.Context(), opts, c, http.MethodDelete, path, nil)
-		},
+			return reviseMessage(ctx, opts, c, http.MethodDelete, path, nil)
+		}),
 	}
 	confirm.Add(cmd)
 	return cmd
@@ -92,9 +88,7 @@ func reviseMessage(ctx context.Context, o *cli.Options, c *cli.Client, method, p
 	if err := c.Do(ctx, method, path, nil, body, &done); err != nil {
 		return err
 	}
-	for _, warning := range done.V.Warnings() {
-		o.Out.Say("warning: %s", warning)
-	}
+	o.Warn(done.V.Warnings())
 	if !done.V.Erased {
 		o.Out.Say("The old content is being erased in the background; repeat this command to see whether that is done.")
 	}

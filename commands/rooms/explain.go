@@ -1,8 +1,6 @@
 package rooms
 
 import (
-	"slices"
-
 	"github.com/spf13/cobra"
 
 	"signalbox/commands/cli"
@@ -32,24 +30,21 @@ MESSAGE is its id, or ROOM:POSITION as rooms tail shows it. Only recent deliveri
 			if err != nil {
 				return err
 			}
-			var agentID string
-			if agent != "" {
-				if agentID, err = c.Find(cmd.Context(), cli.KindRoomAgent, agent); err != nil {
-					return err
-				}
+			agentID, err := c.FindOptional(cmd.Context(), cli.KindRoomAgent, agent)
+			if err != nil {
+				return err
 			}
-			query := bind.Values(shape.ExplainMessageQuery{Agent: shape.UUID(agentID)})
+			query := bind.Values(shape.ExplainMessageQuery{Agent: agentID})
 			var e cli.Record[shape.ItemExplanation]
 			if err := c.Get(cmd.Context(), cli.APIPath("rooms", "messages", id, "explain"), query, &e); err != nil {
 				return err
 			}
 			return opts.Print(cli.Doc("explanation", e), func() error {
-				opts.SaySentences(e.V.Summary, slices.DeleteFunc(e.V.Sentences, func(s string) bool { return s == e.V.Summary }))
+				opts.SaySentences(e.V.Summary, e.V.Sentences)
 				return nil
 			})
 		},
 	}
-	cmd.Flags().StringVar(&agent, "agent", "", "agent to check: name, id or unique id prefix")
-	_ = cmd.RegisterFlagCompletionFunc("agent", completeRoomAgents(opts))
+	cli.NameVar(cmd, &agent, "agent", "agent to check: name, id or unique id prefix", completeRoomAgents(opts))
 	return cmd
 }

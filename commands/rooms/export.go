@@ -26,21 +26,17 @@ func newRoomsExportCommand(opts *cli.Options) *cobra.Command {
 If the server cannot include some attachments, FILE is kept, they are listed, and the exit code is 1.`,
 		Example:           `  signalbox rooms export plaza plaza.zip`,
 		ValidArgsFunction: roomThen(opts, nil),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := opts.Find(cmd.Context(), cli.KindRoom, args[0])
-			if err != nil {
-				return err
-			}
+		RunE: cli.RunOn(opts, findRoom, func(ctx context.Context, c *cli.Client, id string, args []string) error {
 			file, err := os.OpenFile(args[1], os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 			if err != nil {
 				return err
 			}
-			export, err := downloadRoom(cmd.Context(), c, id, file)
+			export, err := downloadRoom(ctx, c, id, file)
 			if err := cmp.Or(err, file.Sync(), file.Close()); err != nil {
 				return errors.Join(err, os.Remove(args[1]))
 			}
 			return reportRoomExport(opts, export, args[1])
-		},
+		}),
 	}
 }
 

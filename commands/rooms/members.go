@@ -82,7 +82,7 @@ An agent receives the messages posted after it joins. Its own policy decides who
 	return cmd
 }
 
-// showRoomOf shows a room after it was changed.
+// showRoomOf reads a room and shows it.
 func showRoomOf(ctx context.Context, o *cli.Options, c *cli.Client, id string) error {
 	var r cli.Record[shape.RoomDetail]
 	if err := c.Get(ctx, cli.APIPath("rooms", id), nil, &r); err != nil {
@@ -151,15 +151,11 @@ are still delivered but not marked as addressed, so an agent that only acts when
 		Example: `  signalbox rooms policy plaza
   signalbox rooms policy plaza --json`,
 		ValidArgsFunction: roomThen(opts, nil),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := opts.Find(cmd.Context(), cli.KindRoom, args[0])
-			if err != nil {
-				return err
-			}
+		RunE: cli.RunOn(opts, findRoom, func(ctx context.Context, c *cli.Client, id string, _ []string) error {
 			var answer struct {
 				Agents []cli.Record[shape.RoomPolicy] `json:"agents"`
 			}
-			if err := c.Get(cmd.Context(), cli.APIPath("rooms", id, "policy"), nil, &answer); err != nil {
+			if err := c.Get(ctx, cli.APIPath("rooms", id, "policy"), nil, &answer); err != nil {
 				return err
 			}
 			return opts.Print(cli.Doc("room_id", id).With("agents", cli.NonNil(answer.Agents)), func() error {
@@ -190,6 +186,6 @@ are still delivered but not marked as addressed, so an agent that only acts when
 				}
 				return nil
 			})
-		},
+		}),
 	}
 }

@@ -67,21 +67,17 @@ until its runner has stopped the program.`,
 		Example: `  signalbox rooms cancel plaza 7f3a09c1
   signalbox rooms cancel plaza 7f3a09c1 --json`,
 		ValidArgsFunction: roomThen(opts, nil),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, roomID, err := opts.Find(cmd.Context(), cli.KindRoom, args[0])
-			if err != nil {
-				return err
-			}
-			id, err := findOrder(cmd.Context(), c, roomID, args[1])
+		RunE: cli.RunOn(opts, findRoom, func(ctx context.Context, c *cli.Client, roomID string, args []string) error {
+			id, err := findOrder(ctx, c, roomID, args[1])
 			if err != nil {
 				return err
 			}
 			var o cli.Record[shape.OrderDetail]
-			if err := c.Post(cmd.Context(), cli.APIPath("room-orders", id, "cancel"), nil, &o); err != nil {
+			if err := c.Post(ctx, cli.APIPath("room-orders", id, "cancel"), nil, &o); err != nil {
 				return err
 			}
 			return opts.Print(cli.Doc("order", o), opts.Out.Line("%s", orderLine(&o.V.Order)))
-		},
+		}),
 	}
 }
 

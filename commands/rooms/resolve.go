@@ -6,12 +6,18 @@ import (
 	"signalbox/commands/cli"
 )
 
+var (
+	findRoom       = cli.ByName(cli.KindRoom)
+	findAgent      = cli.ByName(cli.KindRoomAgent)
+	findConnection = cli.ByName(cli.KindConnection)
+)
+
 func completeRoomAgents(o *cli.Options) cobra.CompletionFunc {
-	return o.CompleteFrom("/room-agents", func(r cli.Record[cli.Completable]) (string, string) { return r.V.Name, r.V.Status })
+	return o.CompleteFrom("/room-agents", func(r cli.Completable) (string, string) { return r.Name, r.Status })
 }
 
 func completeConnections(o *cli.Options) cobra.CompletionFunc {
-	return o.CompleteFrom("/connections", func(r cli.Record[cli.Completable]) (string, string) { return r.V.ConnectionID, r.V.Agent.Name })
+	return o.CompleteFrom("/connections", func(r cli.Completable) (string, string) { return r.ConnectionID, r.Agent.Name })
 }
 
 // roomThen completes a room first, then something else.

@@ -1,6 +1,7 @@
 package rooms
 
 import (
+	"context"
 	"net/http"
 	"strings"
 
@@ -140,16 +141,12 @@ func newRolesDeleteCommand(opts *cli.Options) *cobra.Command {
 		Example: `  signalbox rooms roles delete plaza reviewer
   signalbox rooms roles delete plaza reviewer --json`,
 		ValidArgsFunction: roomThen(opts, nil),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := opts.Find(cmd.Context(), cli.KindRoom, args[0])
-			if err != nil {
-				return err
-			}
-			if err := c.Do(cmd.Context(), http.MethodDelete, cli.APIPath("rooms", id, "roles", args[1]), nil, nil, nil); err != nil {
+		RunE: cli.RunOn(opts, findRoom, func(ctx context.Context, c *cli.Client, id string, args []string) error {
+			if err := c.Do(ctx, http.MethodDelete, cli.APIPath("rooms", id, "roles", args[1]), nil, nil, nil); err != nil {
 				return err
 			}
 			doc := cli.Doc("room_id", id).With("role", args[1]).With("deleted", true)
 			return opts.Print(doc, opts.Out.Line("role %s deleted", cli.OneLine(args[1])))
-		},
+		}),
 	}
 }

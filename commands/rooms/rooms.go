@@ -1,6 +1,8 @@
 package rooms
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 	"net/http"
 	"strings"
@@ -27,7 +29,10 @@ rooms say --as EMAIL posts as another user.`,
   signalbox rooms explain plaza:12 --agent build-bot`,
 	}
 	cmd.AddCommand(newRoomsCreateCommand(opts), newRoomsListCommand(opts), newRoomsShowCommand(opts), newRoomsUpdateCommand(opts),
-		newRoomsInviteCommand(opts), newRoomsRemoveCommand(opts), newRoomsArchiveCommand(opts), newRoomsUnarchiveCommand(opts),
+		newRoomsInviteCommand(opts), newRoomsRemoveCommand(opts),
+		newRoomVerbCommand(opts, "archive", "Make a room read-only",
+			"Make a room read-only. Members, claims and history are kept; unarchive reopens it."),
+		newRoomVerbCommand(opts, "unarchive", "Reopen an archived room", "Reopen an archived room with its members and history."),
 		newRoomsDeleteCommand(opts), newRoomsPolicyCommand(opts), newRoomsRolesCommand(opts), newRoomsLinksCommand(opts),
 		newRoomsSayCommand(opts), newRoomsTailCommand(opts), newRoomsChatCommand(opts), newRoomsExplainCommand(opts))
 	cmd.AddCommand(newRoomsExportCommand(opts), newRoomsOrdersCommand(opts), newRoomsCancelCommand(opts))
@@ -65,8 +70,7 @@ func newRoomsListCommand(opts *cli.Options) *cobra.Command {
 		}),
 	}
 	cmd.Flags().BoolVar(&archived, "archived", false, "include archived rooms")
-	cmd.Flags().StringVar(&person, "person", "", "only the rooms that this user is in: email, name or id")
-	_ = cmd.RegisterFlagCompletionFunc("person", opts.CompletePeople())
+	cli.NameVar(cmd, &person, "person", "only the rooms that this user is in: email, name or id", opts.CompletePeople())
 	return cmd
 }
 
@@ -88,17 +92,9 @@ func newRoomsShowCommand(opts *cli.Options) *cobra.Command {
 		Example: `  signalbox rooms show plaza
   signalbox rooms show 0193 --json`,
 		ValidArgsFunction: roomThen(opts, nil),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := opts.Find(cmd.Context(), cli.KindRoom, args[0])
-			if err != nil {
-				return err
-			}
-			var r cli.Record[shape.RoomDetail]
-			if err := c.Get(cmd.Context(), cli.APIPath("rooms", id), nil, &r); err != nil {
-				return err
-			}
-			return showRoom(opts, r)
-		},
+		RunE: cli.RunOn(opts, findRoom, func(ctx context.Context, c *cli.Client, id string, _ []string) error {
+			return showRoomOf(ctx, opts, c, id)
+		}),
 	}
 }
 
@@ -119,15 +115,12 @@ func showRoom(o *cli.Options, r cli.Record[shape.RoomDetail]) error {
 		if err := showMembers(o, r.V.Members); err != nil {
 			return err
 		}
-		if len(r.V.People) > 0 {
-			o.Out.Text("")
-			rows := make([][]string, 0, len(r.V.People))
-			for _, p := range r.V.People {
-				rows = append(rows, []string{p.Name, p.Email, cli.YesNo(p.Manager), o.Out.When(&p.JoinedAt), cli.YesNo(p.Guest)})
-			}
-			if err := o.Out.Table([]string{"PERSON", "EMAIL", "MANAGER", "JOINED", "GUEST"}, rows); err != nil {
-				return err
-			}
+		rows := make([][]string, 0, len(r.V.People))
+		for _, p := range r.V.People {
+			rows = append(rows, []string{p.Name, p.Email, cli.YesNo(p.Manager), o.Out.When(&p.JoinedAt), cli.YesNo(p.Guest)})
+		}
+		if err := o.Out.Section([]string{"PERSON", "EMAIL", "MANAGER", "JOINED", "GUEST"}, rows); err != nil {
+			return err
 		}
 		if len(r.V.Roles) > 0 {
 			o.Out.Text("")
@@ -161,16 +154,12 @@ func whoWord(who string) string {
 }
 
 func showMembers(o *cli.Options, members []shape.Member) error {
-	if len(members) == 0 {
-		return nil
-	}
-	o.Out.Text("")
 	rows := make([][]string, 0, len(members))
 	for _, m := range members {
 		rows = append(rows, []string{m.Name, cli.Dash(cli.Text(m.Alias)), m.Status, whoWord(m.ReactsTo), cli.Dash(cli.Text(m.Role)), cli.YesNo(m.Listening),
 			o.Out.When(&m.JoinedAt)})
 	}
-	if err := o.Out.Table([]string{"AGENT", "ALIAS", "STATUS", "REACHED BY", "ROLE", "HEARS JOINS", "JOINED"}, rows); err != nil {
+	if err := o.Out.Section([]string{"AGENT", "ALIAS", "STATUS", "REACHED BY", "ROLE", "HEARS JOINS", "JOINED"}, rows); err != nil {
 		return err
 	}
 	for _, m := range members {
@@ -190,10 +179,7 @@ func nameOf(n *shape.Named) string {
 	if n == nil {
 		return ""
 	}
-	if n.Name == "" {
-		return n.ID
-	}
-	return n.Name
+	return cmp.Or(n.Name, n.ID)
 }
 
 // roomFlags are the settable fields of a room; only flags that were given are sent.
@@ -207,12 +193,10 @@ func (f *roomFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.description, "description", "", "what the room is for")
 	cmd.Flags().StringVar(&f.instructions, "instructions", "", "instructions sent to agents when they connect to the room; @FILE reads a file")
 	cmd.Flags().StringVar(&f.group, "group", "", "name or id of an existing group; agents create groups with create_room_group; \"\": none")
-	cmd.Flags().Var(&cli.OneOf{Into: &f.read, Words: visibilities}, "read",
+	cli.OneOfVar(cmd, &f.read, "read", visibilities,
 		"who may read: public or private (its members and admins); a new room is public, unless it is channel_private")
-	cmd.Flags().Var(&cli.OneOf{Into: &f.write, Words: visibilities}, "write",
+	cli.OneOfVar(cmd, &f.write, "write", visibilities,
 		"who may join it and invite, not who may post: public or private (its owner, managers and admins)")
-	_ = cmd.RegisterFlagCompletionFunc("read", cobra.FixedCompletions(visibilities, cobra.ShellCompDirectiveNoFileComp))
-	_ = cmd.RegisterFlagCompletionFunc("write", cobra.FixedCompletions(visibilities, cobra.ShellCompDirectiveNoFileComp))
 }
 
 func (f *roomFlags) patch(cmd *cobra.Command) (shape.RoomPatch, error) {
@@ -271,12 +255,11 @@ Agents receive every message from now on; each agent's own policy decides who ma
 		},
 	}
 	flags.add(cmd)
-	cmd.Flags().Var(&cli.OneOf{Into: &flags.channel, Words: channels}, "type",
+	cli.OneOfVar(cmd, &flags.channel, "type", channels,
 		strings.Join(channels, " or ")+", which only its members and admins can see (default channel_public)")
 	cmd.Flags().StringArrayVar(&agents, "agent", nil, "agent to invite: name, id or unique id prefix; repeatable")
 	cmd.Flags().StringArrayVar(&people, "person", nil, "user to add: email, name, id or unique id prefix; repeatable")
 	cmd.Flags().BoolVar(&listening, "listening", false, "notify the agents when somebody joins")
-	_ = cmd.RegisterFlagCompletionFunc("type", cobra.FixedCompletions(channels, cobra.ShellCompDirectiveNoFileComp))
 	_ = cmd.RegisterFlagCompletionFunc("agent", completeRoomAgents(opts))
 	_ = cmd.RegisterFlagCompletionFunc("person", opts.CompletePeople())
 	opts.AddIfMissing(cmd, func(args []string) cli.Target { return roomTarget(opts, args[0]) })
@@ -316,41 +299,22 @@ func newRoomsUpdateCommand(opts *cli.Options) *cobra.Command {
 	return cmd
 }
 
-// roomVerb is a command that does one thing to a room and shows it.
-type roomVerb struct {
-	name, short, long, done string
-}
-
 // newRoomVerbCommand makes archive and unarchive.
-func newRoomVerbCommand(opts *cli.Options, v roomVerb) *cobra.Command {
+func newRoomVerbCommand(opts *cli.Options, verb, short, long string) *cobra.Command {
 	return &cobra.Command{
-		Use:               v.name + " ROOM",
-		Short:             v.short,
-		Long:              v.long,
-		Example:           fmt.Sprintf("  signalbox rooms %s plaza\n  signalbox rooms %s plaza --json", v.name, v.name),
+		Use:               verb + " ROOM",
+		Short:             short,
+		Long:              long,
+		Example:           fmt.Sprintf("  signalbox rooms %s plaza\n  signalbox rooms %s plaza --json", verb, verb),
 		ValidArgsFunction: roomThen(opts, nil),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := opts.Find(cmd.Context(), cli.KindRoom, args[0])
-			if err != nil {
-				return err
-			}
+		RunE: cli.RunOn(opts, findRoom, func(ctx context.Context, c *cli.Client, id string, _ []string) error {
 			var r cli.Record[shape.RoomDetail]
-			if err := c.Post(cmd.Context(), cli.APIPath("rooms", id, v.name), nil, &r); err != nil {
+			if err := c.Post(ctx, cli.APIPath("rooms", id, verb), nil, &r); err != nil {
 				return err
 			}
-			return opts.Print(cli.Doc("room", r), opts.Out.Line("room %s %s", cli.OneLine(r.V.Name), v.done))
-		},
+			return opts.Print(cli.Doc("room", r), opts.Out.Line("room %s %sd", cli.OneLine(r.V.Name), verb))
+		}),
 	}
-}
-
-func newRoomsArchiveCommand(opts *cli.Options) *cobra.Command {
-	return newRoomVerbCommand(opts, roomVerb{name: "archive", short: "Make a room read-only",
-		long: "Make a room read-only. Members, claims and history are kept; unarchive reopens it.", done: "archived"})
-}
-
-func newRoomsUnarchiveCommand(opts *cli.Options) *cobra.Command {
-	return newRoomVerbCommand(opts, roomVerb{name: "unarchive", short: "Reopen an archived room",
-		long: "Reopen an archived room with its members and history.", done: "unarchived"})
 }
 
 func newRoomsDeleteCommand(opts *cli.Options) *cobra.Command {
@@ -363,19 +327,15 @@ a gap being reported. To keep the history, archive the room instead.`,
 		Example: `  signalbox rooms delete plaza --yes
   signalbox rooms delete 0193 --yes --json`,
 		ValidArgsFunction: roomThen(opts, nil),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := opts.Find(cmd.Context(), cli.KindRoom, args[0])
-			if err != nil {
-				return err
-			}
+		RunE: cli.RunOn(opts, findRoom, func(ctx context.Context, c *cli.Client, id string, args []string) error {
 			if err := confirm.Ask(opts, fmt.Sprintf("Delete room %s with its history? This cannot be undone.", args[0])); err != nil {
 				return err
 			}
-			if err := c.Do(cmd.Context(), http.MethodDelete, cli.APIPath("rooms", id), nil, nil, nil); err != nil {
+			if err := c.Do(ctx, http.MethodDelete, cli.APIPath("rooms", id), nil, nil, nil); err != nil {
 				return err
 			}
 			return opts.Print(cli.Doc("room_id", id).With("deleted", true), opts.Out.Line("room %s deleted", id))
-		},
+		}),
 	}
 	confirm.Add(cmd)
 	return cmd

@@ -132,10 +132,9 @@ TEXT "-" reads the message from stdin. Mention an agent with @NAME to address it
 			})
 		},
 	}
-	cmd.Flags().StringVar(&as, "as", "", "user to post as: email, name or id (admins only; default: the operator user)")
+	cli.NameVar(cmd, &as, "as", "user to post as: email, name or id (admins only; default: the operator user)", opts.CompletePeople())
 	cmd.Flags().StringVar(&thread, "thread", "", "reply in the thread of this message: id, or ROOM:POSITION")
 	cmd.Flags().StringVar(&requestID, "request-id", "", "idempotency key, 1 to 200 characters (default: a new one)")
-	_ = cmd.RegisterFlagCompletionFunc("as", opts.CompletePeople())
 	return cmd
 }
 

@@ -38,7 +38,6 @@ func newRoomsSearchCommand(opts *cli.Options) *cobra.Command {
 	}
 	f.AddLimit(cmd)
 	f.AddCursor(cmd, "continue from this cursor of an earlier search")
-	cmd.Flags().StringVar(&room, "room", "", "only this room: name, id or unique id prefix")
-	_ = cmd.RegisterFlagCompletionFunc("room", opts.CompleteRooms())
+	cli.NameVar(cmd, &room, "room", "only this room: name, id or unique id prefix", opts.CompleteRooms())
 	return cmd
 }

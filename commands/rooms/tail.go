@@ -82,7 +82,7 @@ ROOM:POSITION.` + cli.StreamHelp,
 			if err != nil {
 				return err
 			}
-			return opts.Follow(cmd.Context(), st, w.Limit, func(rec *cli.StreamRecord) error { return showItem(opts, rec) })
+			return opts.Follow(cmd.Context(), st, w.Limit, func(rec *cli.StreamRecord) error { return opts.PrintRecord(rec, showItem) })
 		},
 	}
 	w.Add(cmd)
@@ -106,13 +106,6 @@ func roomStream(c *cli.Client, room string, w *cli.StreamFlags, last int) (*cli.
 }
 
 func showItem(o *cli.Options, rec *cli.StreamRecord) error {
-	if o.JSON {
-		return o.Out.NDJSON(rec)
-	}
-	if rec.Type == "gap" {
-		o.Out.Say("gap: %s", cli.GapText(rec.Reason))
-		return nil
-	}
 	i, err := decodeItem(rec)
 	if err != nil {
 		return err

@@ -251,7 +251,7 @@ func (j *join) findServer(ctx context.Context) (_ *archivejoin.Server, err error
 		return j.server, nil
 	}
 	var roots *x509.CertPool
-	if j.CAFile = cmp.Or(j.CAFile, j.Stdio.Getenv("SIGNALBOX_CA_FILE")); j.CAFile != "" {
+	if j.CAFile = j.AuthorityFile(); j.CAFile != "" {
 		if roots, err = cli.ReadAuthorities(j.CAFile); err != nil {
 			return nil, err
 		}

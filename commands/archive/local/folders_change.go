@@ -49,9 +49,7 @@ func (x *folderChange) command(verb, short, flags string, change func(context.Co
 }
 
 func (x *folderChange) done(format string, args ...any) {
-	if !x.JSON {
-		x.Out.Text("%s", cli.OneLine(fmt.Sprintf(format, args...)))
-	}
+	x.Out.Tell("%s", cli.OneLine(fmt.Sprintf(format, args...)))
 }
 
 func newFoldersUpdateCommand(opts *cli.Options) *cobra.Command {
