@@ -9,9 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"signalbox/appliance/archive"
-	"signalbox/appliance/kit/fault"
-
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/kit/fault"
 )
 
 const (

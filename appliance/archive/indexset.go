@@ -6,9 +6,8 @@ import (
 	"math"
 	"slices"
 
-	"signalbox/appliance/kit/fault"
-
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/kit/fault"
 )
 
 // IndexSet is a set of file indices in its normal form: ranges sorted, apart from each other by at least one index.

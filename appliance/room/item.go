@@ -2,11 +2,12 @@ package room
 
 import (
 	"encoding/json"
-	"signalbox/store"
 	"sort"
 	"time"
 
 	"github.com/google/uuid"
+
+	"signalbox/store"
 )
 
 // ChannelType is the kind of a room (rooms D.1).

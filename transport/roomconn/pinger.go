@@ -1,8 +1,9 @@
 package roomconn
 
 import (
-	"signalbox/appliance/room/connection"
 	"time"
+
+	"signalbox/appliance/room/connection"
 )
 
 const (

@@ -4,11 +4,11 @@ import (
 	"context"
 	"net/http"
 
+	"github.com/google/uuid"
+
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 	"signalbox/transport"
-
-	"github.com/google/uuid"
 )
 
 // ProveAgentAfterBody is transport.ProveAfterBody for a request that was admitted as the agent, with the rights it had then.

@@ -2,10 +2,11 @@ package matrix
 
 import (
 	"context"
-	"signalbox/appliance/kit/clock"
-	"signalbox/appliance/kit/loop"
 	"slices"
 	"time"
+
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/loop"
 )
 
 const (

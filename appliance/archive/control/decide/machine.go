@@ -4,9 +4,8 @@ import (
 	"strings"
 
 	"signalbox/appliance/archive"
-	"signalbox/appliance/kit/fault"
-
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/kit/fault"
 )
 
 // Advance is the control state machine (archive 3.4). It returns the job after the event and what to write in the same transaction.

@@ -9,7 +9,6 @@ import (
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/archive/control/decide"
-
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/kit/wake"
