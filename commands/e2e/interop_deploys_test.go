@@ -327,6 +327,16 @@ func (d *deployment) flowerCounts() map[string]int {
 	return counts
 }
 
+// hasStrandedTasks asks Redis, which keeps what a killed worker had prefetched for an hour. Those tasks do wait.
+func (d *deployment) hasStrandedTasks() bool {
+	if d.redis == nil {
+		return false
+	}
+	conn := testkit.Must(redis.DialURL(d.broker))
+	defer conn.Close()
+	return testkit.Must(redis.Int(conn.Do("HLEN", "unacked"))) > 0
+}
+
 var workerName = regexp.MustCompile(`web@pod-\d+`)
 
 // checkAlerts ends with the one real outage. Deploys may have notified only of failed and abandoned tasks.
@@ -351,6 +361,9 @@ func (d *deployment) checkAlerts() {
 			continue
 		}
 		if n.Trigger == "task_hanging" && strings.Contains(n.Subject, "or was killed") && d.killed[workerName.FindString(n.Subject)] {
+			continue
+		}
+		if n.Trigger == "queue_stalled" && d.hasStrandedTasks() {
 			continue
 		}
 		if !isAboutTasks && n.Trigger != "system_trouble" && !strings.Contains(n.Subject, outage) {
