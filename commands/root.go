@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,7 +26,7 @@ func execute(ctx context.Context, o *cli.Options, args []string) int {
 	root := newRootFor(o, args)
 	root.SetArgs(spellOut(root, topicAlone(args)))
 	cmd, err := root.ExecuteContextC(ctx)
-	if err != nil {
+	if err = cmp.Or(err, o.Out.Err); err != nil {
 		// A flag that cannot be read ends the reading: --json may stand behind it.
 		o.JSON = o.JSON || hasFlag(args, "--json")
 		nameFlags(cmd, err)

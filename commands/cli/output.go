@@ -24,6 +24,7 @@ type Printer struct {
 	Stdio Stdio
 	opts  *Options
 	Wrote bool
+	Err   error    // of a line that could not be written; it fails the command
 	extra Document // added to every result; see AddIfMissing
 }
 
@@ -162,7 +163,9 @@ func (p *Printer) Facts(pairs ...[2]string) error {
 // Text writes a line of result.
 func (p *Printer) Text(format string, args ...any) {
 	p.Wrote = true
-	fmt.Fprintf(p.Stdio.Out, format+"\n", args...)
+	if _, err := fmt.Fprintf(p.Stdio.Out, format+"\n", args...); err != nil {
+		p.Err = fmt.Errorf("write result: %w", err)
+	}
 }
 
 // Tell writes a line of result that comes before or after Print, and that --json therefore leaves out.

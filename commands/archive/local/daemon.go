@@ -202,7 +202,7 @@ func showDaemonStatus(o *cli.Options, s daemonhost.Status) error {
 			return err
 		}
 		for _, d := range s.Disks {
-			fmt.Fprintf(o.Stdio.Out, "\nThe disk of %s %s\n", d.Path, diskText(d))
+			o.Out.Text("\nThe disk of %s %s", d.Path, diskText(d))
 		}
 		var jobs, routes, reading [][]string
 		for _, j := range s.Jobs {
@@ -216,7 +216,7 @@ func showDaemonStatus(o *cli.Options, s daemonhost.Status) error {
 			return err
 		}
 		if len(s.Closing) > 0 {
-			fmt.Fprintf(o.Stdio.Out, "\nRemoving the working files of ended jobs: %s\n", strings.Join(s.Closing, ", "))
+			o.Out.Text("\nRemoving the working files of ended jobs: %s", strings.Join(s.Closing, ", "))
 		}
 		for _, r := range s.Routes {
 			routes = append(routes, []string{r.Name, r.Side, r.State, fmt.Sprint(r.Sequence), r.RouteID})
