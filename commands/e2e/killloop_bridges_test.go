@@ -192,7 +192,8 @@ func (l *bridgeLedger) forget(m *bridgedMessage) {
 // bridgedPart is a text or a file, in the thread of the message with that name.
 type bridgedPart struct{ root, text, file, content string }
 
-// converge waits until both sides show exactly what was written. Each also has one notice of the pairing.
+// converge waits until both sides show exactly what was written. Each also has one notice of the pairing, and the room tells of a gap
+// once the channel has more messages than the bridge checks after a restart.
 func (l *bridgeLedger) converge() {
 	l.t.Helper()
 	var wrong []string
@@ -219,7 +220,8 @@ func (l *bridgeLedger) compare(side string, shown []bridgedPart) (wrong []string
 	}
 	for part, n := range surplus {
 		isPairingNotice := n == 1 && strings.Contains(part.text, "paired this")
-		if n != 0 && !isPairingNotice {
+		isGapNotice := side == "room" && strings.HasPrefix(part.text, "Gap in the bridge from Slack: New messages since")
+		if n != 0 && !isPairingNotice && !isGapNotice {
 			wrong = append(wrong, fmt.Sprintf("%s: %+d of %+v", side, n, part))
 		}
 	}
