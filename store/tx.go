@@ -226,6 +226,11 @@ func (r *reader) bind(args []any) []any {
 			r.bytes += int64(len(v))
 		case []byte:
 			r.bytes += int64(len(v))
+		case JSONColumn:
+			if text, err := JSONText(v.v); err == nil { // otherwise the driver reports it
+				set(i, text)
+				r.bytes += int64(len(text))
+			}
 		case uuid.UUID:
 			set(i, v[:])
 		case uuid.NullUUID:
